@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/apiserver"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/marathon"
 )
 
@@ -133,7 +134,7 @@ var samples = []sample{
 // A new route needs a sample, which TestEveryRouteAsksThePolicies then sends.
 func TestEveryRouteHasASample(t *testing.T) {
 	t.Parallel()
-	s, mux, all := &api.Server{}, http.NewServeMux(), marathon.Routes()
+	s, mux, all := &apiserver.Server{}, http.NewServeMux(), marathon.Routes()
 	routes := s.Patterns()
 	for _, pattern := range routes {
 		mux.Handle(pattern, http.NotFoundHandler())

@@ -26,7 +26,7 @@ const (
 	pluginsDir   = "plugins"
 	abilityFile  = "sdk/isolator/ability.go"
 	jobsDir      = "frameworks/jobs"
-	jobsAPIDir   = "frameworks/jobs/api"
+	jobsAPIDir   = "frameworks/jobs/apiserver"
 	podFileDir   = "cli"
 	meaningsFile = "host/internal/api/metrics/meanings.txt"
 )

@@ -88,7 +88,7 @@ var jobRoutes = []route{
 		},
 	},
 	{pattern: "GET /v1/history/{name...}", id: "getHistory", summary: "List a job's versions, and what each has changed", response: "[]api.Revision"},
-	{pattern: "GET /v1/file/{name...}", id: "getJobFile", summary: "Get a job's current version as a job file", response: "api.JobFile"},
+	{pattern: "GET /v1/file/{name...}", id: "getJobFile", summary: "Get a job's current version as a job file", response: "apiserver.JobFile"},
 	{
 		pattern: "GET /v1/usage", id: "getRecordedUsage", response: "job.UsageReport", audience: signedIn,
 		summary: "Get the resource-hours of each job and person, for all jobs that you may view",

@@ -332,7 +332,7 @@ func (t *Team) Abandon(ctx context.Context, name, host string) (job.Receipt, err
 
 // Dispatch starts a batch job from a parameterized job.
 func (t *Team) Dispatch(ctx context.Context, name string, d job.Dispatch) (job.Dispatched, error) {
-	d.ID = cmp.Or(d.ID, scheduler.NewDispatchID())
+	d.ID = cmp.Or(d.ID, job.NewDispatchID())
 	return commit(ctx, t, t.only(opDispatch, name, ", ID "+audit.ID(d.ID)), func(ctx context.Context) (job.Dispatched, error) {
 		return t.team.Dispatch(ctx, name, d, t.caller.author())
 	})

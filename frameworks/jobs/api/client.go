@@ -15,9 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -120,13 +118,13 @@ func (c *Client) Post(ctx context.Context, path string, body, into any) error {
 
 // Watch returns a job's endpoints as soon as they have another tag, or after a second. So it leaves a silent scheduler before
 // instances have drained.
-func (c *Client) Watch(ctx context.Context, name, tag string) (s discovery.Service, err error) {
-	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: endpointsPath + url.PathEscape(name) + "?wait=1s&tag=" + tag}, 3*time.Second, &s)
+func (c *Client) Watch(ctx context.Context, name, tag string) (s Service, err error) {
+	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: EndpointsPath + url.PathEscape(name) + "?wait=1s&tag=" + tag}, 3*time.Second, &s)
 	return s, err
 }
 
 func (c *Client) call(ctx context.Context, r leader.Request, patience time.Duration, into any) error {
-	r.Header = http.Header{teamHeader: {c.team}, "Content-Type": {"application/json"}}
+	r.Header = http.Header{TeamHeader: {c.team}, "Content-Type": {"application/json"}}
 	schedulers, err := c.schedulers(ctx)
 	if err != nil {
 		return err
@@ -207,7 +205,7 @@ func (e plainError) Unwrap() error { return e.StatusError }
 
 // Dispatch starts a batch job from a parameterized job. It starts only one, even if the leader changes meanwhile.
 func (c *Client) Dispatch(ctx context.Context, name string, d job.Dispatch) (r job.Dispatched, err error) {
-	d.ID = cmp.Or(d.ID, scheduler.NewDispatchID())
+	d.ID = cmp.Or(d.ID, job.NewDispatchID())
 	err = c.Post(ctx, "/v1/dispatch/"+url.PathEscape(name), d, &r)
 	return r, err
 }

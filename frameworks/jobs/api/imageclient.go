@@ -14,13 +14,13 @@ import (
 
 // Images returns the team's tags, and its image quota and usage.
 func (c *Client) Images(ctx context.Context) (list job.Images, _ error) {
-	err := c.Get(ctx, imagesPath, &list)
+	err := c.Get(ctx, ImagesPath, &list)
 	return list, err
 }
 
 // TagImage tags a pushed image as NAME or NAME:TAG. The tag keeps the image stored until RemoveImage is called.
 func (c *Client) TagImage(ctx context.Context, name, digest string) error {
-	return c.Post(ctx, imagesPath, job.ImageTag{Name: name, Digest: digest}, new(job.ImageTag))
+	return c.Post(ctx, ImagesPath, job.ImageTag{Name: name, Digest: digest}, new(job.ImageTag))
 }
 
 // RemoveImage removes a tag.

@@ -33,7 +33,7 @@ func (c *Client) Upload(ctx context.Context, digest string, offer job.UploadOffe
 func (c *Client) offer(ctx context.Context, digest string, offer job.UploadOffer) (stored bool, _ error) {
 	for {
 		var receipt job.UploadReceipt
-		if err := c.Post(ctx, uploadsPath+digest, offer, &receipt); err != nil || !receipt.Copying {
+		if err := c.Post(ctx, UploadsPath+digest, offer, &receipt); err != nil || !receipt.Copying {
 			return receipt.Stored, err
 		}
 	}
@@ -70,16 +70,16 @@ func (c *Client) sendUpload(ctx context.Context, digest string, offer job.Upload
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	watch := time.AfterFunc(uploadStall, func() { cancel(fmt.Errorf("no progress for %v", uploadStall)) })
+	watch := time.AfterFunc(UploadStall, func() { cancel(fmt.Errorf("no progress for %v", UploadStall)) })
 	defer watch.Stop()
 	line, _ := json.Marshal(offer) // can't fail: the same offer was just sent
 	body := io.MultiReader(bytes.NewReader(append(line, '\n')), &countingReader{from: content, report: func(n int64) {
-		watch.Reset(uploadStall)
+		watch.Reset(UploadStall)
 		progress(n)
 	}})
 	u := schedulers[int(c.turn.Load())%len(schedulers)]
 	answer, err := c.login.Send(ctx, u, leader.Request{ //nolint:bodyclose // Read closes it
-		Method: http.MethodPut, Path: uploadsPath + digest, Header: http.Header{teamHeader: {c.team}, "Content-Type": {"application/octet-stream"}}, Stream: body,
+		Method: http.MethodPut, Path: UploadsPath + digest, Header: http.Header{TeamHeader: {c.team}, "Content-Type": {"application/octet-stream"}}, Stream: body,
 	})
 	if err != nil {
 		return fmt.Errorf("the connection to %s broke off (%w); run the command again", u.Host, err)

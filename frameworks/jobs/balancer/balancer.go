@@ -19,7 +19,6 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -121,7 +120,7 @@ func (b *balancer) follow(ctx context.Context, c *api.Client, name, tag string) 
 			b.use(s)
 			tag = s.Tag
 		case leader.IsStatus(err, http.StatusNotFound): // any tenant can now get the ports that the job had
-			b.use(discovery.Service{})
+			b.use(api.Service{})
 			tag = ""
 			slog.Warn("job not found; refusing requests", "job", name)
 			_ = backoff.Sleep(ctx, time.Second) // the loop ends if ctx has
@@ -131,7 +130,7 @@ func (b *balancer) follow(ctx context.Context, c *api.Client, name, tag string) 
 	}
 }
 
-func (b *balancer) use(s discovery.Service) {
+func (b *balancer) use(s api.Service) {
 	var targets []string
 	places := map[string]place{}
 	for _, e := range s.Endpoints {

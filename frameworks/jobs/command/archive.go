@@ -18,7 +18,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -26,7 +25,7 @@ import (
 const standardStream = "-"
 
 func (a *app) newVolumeExport() *cobra.Command {
-	r := job.VolumeRequest{Kind: job.ExportVolume, ID: scheduler.NewDispatchID()}
+	r := job.VolumeRequest{Kind: job.ExportVolume, ID: job.NewDispatchID()}
 	c := volumeCommand(&r, "export NAME FILE", "Save a volume's files as a tar archive",
 		"mezzo job volume export web_db db.tar.gz\nmezzo job volume export web_db - | tar -t",
 		func(ctx context.Context, args []string) error { return a.exportVolume(ctx, r, args[1]) })
@@ -173,7 +172,7 @@ func replaceFile(file string, write func(io.Writer) error, check func(io.Reader)
 }
 
 func (a *app) newVolumeImport() *cobra.Command {
-	r := job.VolumeRequest{Kind: job.ImportVolume, ID: scheduler.NewDispatchID()}
+	r := job.VolumeRequest{Kind: job.ImportVolume, ID: job.NewDispatchID()}
 	c := volumeCommand(&r, "import NAME FILE", "Replace a volume's files with those of a tar archive, or make a new volume",
 		"mezzo job volume import web_db db.tar.gz\ntar -c -C ./data . | mezzo job volume import web_files - --to agent2 --size 20GiB",
 		func(ctx context.Context, args []string) error { return a.importVolume(ctx, r, args[1]) })

@@ -17,7 +17,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/catalog"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -64,7 +63,7 @@ func (i *installer) run(ctx context.Context, args []string) error {
 
 // install starts from the settings that the package has, if it's installed.
 func (i *installer) install(ctx context.Context, f *jobfile.File, name string) error {
-	monitoring := i.catalog == "" && name == scheduler.MonitoringJob
+	monitoring := i.catalog == "" && name == job.MonitoringJob
 	if monitoring {
 		i.client.UseTeam(team.Monitoring)
 	}

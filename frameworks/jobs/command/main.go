@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -17,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/daemon"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	schedulergroup "github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -165,8 +164,7 @@ func (a *app) newClient() error {
 		schedulers = strings.Join(saved.Schedulers, ",")
 	}
 	if schedulers == "" {
-		_, port, _ := net.SplitHostPort(daemon.DefaultAddress)
-		a.client = api.NewClientAtMasters(masters, port, a.team)
+		a.client = api.NewClientAtMasters(masters, schedulergroup.DefaultPort, a.team)
 		return nil
 	}
 	a.client, err = api.NewClient(masters, strings.Split(schedulers, ","), a.team)

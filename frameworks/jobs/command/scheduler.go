@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	schedulers "github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
@@ -30,8 +29,10 @@ func (a *app) backup(ctx context.Context, args []string) error {
 	if err := a.client.Get(ctx, "/v1/backup", &backup); err != nil {
 		return err
 	}
+	var parts struct{ Encrypted json.RawMessage }
+	_ = json.Unmarshal(backup, &parts) // Get has checked that it's JSON
 	err := atomicfile.SaveBackup(args[0], backup)
-	if err == nil && store.IsEncrypted(backup) {
+	if err == nil && parts.Encrypted != nil {
 		say("Saved %s. It's encrypted, so keep a copy of encryption_key_file in another place.", args[0])
 	} else if err == nil {
 		say("Saved %s. It contains the secrets of all teams, unencrypted.", args[0])

@@ -12,7 +12,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload/pack"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -143,7 +142,7 @@ func tooLarge(limit int64, largest []pack.Part, all bool) error {
 		files = ".mezzoignore"
 	}
 	return fmt.Errorf("it has more than the limit of %s when it's compressed. Its largest parts are %s. List what the job doesn't need in %s, "+
-		"put data into a volume, or ask an operator to raise the scheduler's max_upload_mib", upload.MiB(limit), strings.Join(parts, ", "), files)
+		"put data into a volume, or ask an operator to raise the scheduler's max_upload_mib", job.MiB(limit), strings.Join(parts, ", "), files)
 }
 
 func (u *uploader) send(ctx context.Context, spec *job.Spec, up *job.Upload, archive pack.Archive, file *os.File) error {
@@ -165,7 +164,7 @@ func formatSize(size int64) string {
 		return fmt.Sprintf("%d KiB", (size+1023)>>10)
 	}
 	if size < 1<<30 {
-		return upload.MiB(size)
+		return job.MiB(size)
 	}
 	return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(size)/(1<<30)), ".0") + " GiB"
 }

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/apiserver"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/metrics"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
@@ -137,7 +137,7 @@ func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) 
 	}
 	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
 	exposed := c.Insecure && !remoteauth.IsLoopback(c.Listen)
-	server := &api.Server{Store: s, Insecure: exposed, Gate: api.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
+	server := &apiserver.Server{Store: s, Insecure: exposed, Gate: apiserver.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
 		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}

@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/apiserver"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -34,7 +34,7 @@ const quotaShare = 8
 type teams struct {
 	config    *Config
 	documents *documents
-	server    *api.Server
+	server    *apiserver.Server
 	log       *slog.Logger
 	// login configures the client for the masters, but has no credentials. secrets holds each team block's secret, keyed by team name.
 	login   leader.Config
@@ -79,7 +79,7 @@ type openTeam struct {
 	marathon  http.Handler
 }
 
-func (c *Config) newTeams(server *api.Server, shared *documents, login leader.Config, log *slog.Logger) (*teams, error) {
+func (c *Config) newTeams(server *apiserver.Server, shared *documents, login leader.Config, log *slog.Logger) (*teams, error) {
 	t := &teams{config: c, documents: shared, server: server, log: log, login: login, secrets: map[string]func() string{}, changed: make(chan struct{})}
 	t.doors = &scheduler.Doors{Store: server.Store, Certificates: certificate.ForDoors(func() *job.State {
 		state, _ := server.Store.State(certificate.StoreName)
@@ -122,7 +122,7 @@ func (t *teams) update() error {
 		return err
 	}
 	open := map[string]*openTeam{}
-	roster := &api.Roster{Admins: slices.Concat(t.config.Admins, shared.Admins), Monitors: slices.Concat(t.config.Monitors, shared.Monitors)}
+	roster := &apiserver.Roster{Admins: slices.Concat(t.config.Admins, shared.Admins), Monitors: slices.Concat(t.config.Monitors, shared.Monitors)}
 	for _, group := range shared.AdminGroups {
 		roster.Admins = append(roster.Admins, "group:"+group)
 	}
@@ -132,7 +132,7 @@ func (t *teams) update() error {
 			return fmt.Errorf("team %q: %w", w.Name, err)
 		}
 		open[w.Name] = o
-		served := &api.Team{Team: o.team, Members: w.Members, Balancers: w.Balancers, Viewers: w.viewers, Deployers: w.deployers, Directory: o.directory}
+		served := &apiserver.Team{Team: o.team, Members: w.Members, Balancers: w.Balancers, Viewers: w.viewers, Deployers: w.deployers, Directory: o.directory}
 		served.Owners = w.owners
 		served.Routes.Handle("/v2/", o.marathon)
 		served.Routes.Handle("GET /ping", o.marathon)

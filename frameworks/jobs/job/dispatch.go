@@ -1,6 +1,7 @@
 package job
 
 import (
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"regexp"
@@ -112,3 +113,6 @@ func Usage(parameters []Parameter) string {
 	}
 	return strings.Join(parts, " ")
 }
+
+// NewDispatchID returns a random Dispatch.ID.
+func NewDispatchID() string { return strings.ToLower(rand.Text()[:10]) }

@@ -413,3 +413,6 @@ type Plan struct {
 	// Denied says what the policies would deny: the change itself, the job's tasks, or their identity tokens.
 	Denied []string `json:"denied,omitempty"`
 }
+
+// MonitoringJob is the name of the job that runs Prometheus in the monitoring team. It's also the name of the job's catalog package.
+const MonitoringJob = "monitoring"

@@ -139,3 +139,8 @@ type UploadLimits struct {
 	// Used is how much of the quota is taken.
 	Used int64 `json:"used"`
 }
+
+// MiB formats a size.
+func MiB(size int64) string {
+	return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(size)/(1<<20)), ".0") + " MiB"
+}

@@ -10,7 +10,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -31,7 +30,7 @@ func (o *operation) grow(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	room := upload.MiB(int64(stored.Capacity)) //nolint:gosec // no disk has that much
+	room := job.MiB(int64(stored.Capacity)) //nolint:gosec // no disk has that much
 	switch {
 	case !hasRoom(stored, uint64(size)):
 		return fmt.Errorf("the volume's files can take only %s, because too little of the team's share of the disk on %s is left "+

@@ -21,9 +21,6 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-// MonitoringJob is the name of the job that runs Prometheus in the monitoring team. It's also the name of the job's catalog package.
-const MonitoringJob = "monitoring"
-
 // These values must match the monitoring package in the catalog.
 const (
 	prometheusPort    = "9090"
@@ -71,10 +68,10 @@ func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job
 		return job.Day{}, nil
 	}
 	state := own.State()
-	if j := state.Job(MonitoringJob); j == nil || j.Stopped {
+	if j := state.Job(job.MonitoringJob); j == nil || j.Stopped {
 		return job.Day{}, nil
 	}
-	instances := state.Instances(MonitoringJob)
+	instances := state.Instances(job.MonitoringJob)
 	at := slices.IndexFunc(instances, (*job.Instance).Serving)
 	if at < 0 {
 		return job.Day{Monitored: true, Problem: "Prometheus isn't ready"}, nil

@@ -232,9 +232,9 @@ func (o *operation) stopJobs(ctx context.Context) error {
 		needed = append(needed, c.From)
 	}
 	for _, agent := range needed {
-		var dog *watchdog
-		ctx, dog = o.agent(agent).peer().watch(ctx)
-		defer dog.stop()
+		var stop func()
+		ctx, stop = o.agent(agent).peer().Watch(ctx)
+		defer stop()
 	}
 	if err := o.awaitStop(ctx); err != nil {
 		return fmt.Errorf("stop the jobs: %w", cmp.Or(context.Cause(ctx), err))

@@ -8,12 +8,10 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -331,7 +329,7 @@ func (t *Team) publish(ev job.Event) {
 
 // Dispatch starts a batch job from a parameterized job.
 func (t *Team) Dispatch(ctx context.Context, name string, d job.Dispatch, author string) (job.Dispatched, error) {
-	d.ID = cmp.Or(d.ID, NewDispatchID())
+	d.ID = cmp.Or(d.ID, job.NewDispatchID())
 	return ask(ctx, t, func(c *core.Core) (job.Dispatched, error) { return c.Dispatch(name, d, author) })
 }
 
@@ -346,6 +344,3 @@ func (t *Team) RenewLease(ctx context.Context, name string, length time.Duration
 	_, err := ask(ctx, t, func(c *core.Core) (struct{}, error) { return struct{}{}, c.Runs.RenewLease(name, length) })
 	return err
 }
-
-// NewDispatchID returns a random job.Dispatch.ID.
-func NewDispatchID() string { return strings.ToLower(rand.Text()[:10]) }

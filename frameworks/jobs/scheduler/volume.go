@@ -34,7 +34,7 @@ func (t *Team) JobsOfVolume(ctx context.Context, r job.VolumeRequest) ([]string,
 // BeginVolumeOperation starts an operation. For an export or import, call ExportVolume or ImportVolume next.
 // Other operations run in the background.
 func (t *Team) BeginVolumeOperation(ctx context.Context, r job.VolumeRequest) (transfer.Run, error) {
-	r.ID = cmp.Or(r.ID, NewDispatchID())
+	r.ID = cmp.Or(r.ID, job.NewDispatchID())
 	agents, err := t.listAgents(ctx, t.pools(nil)...) // the target may have joined a moment ago
 	if err != nil {
 		return transfer.Run{}, fmt.Errorf("%w: %w", job.ErrUnavailable, err)

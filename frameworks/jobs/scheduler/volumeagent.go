@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/watchdog"
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -67,8 +68,8 @@ func decode(response *http.Response, into any) error {
 }
 
 // peer returns the way to the agent through whichever master leads.
-func (a volumeAgent) peer() Peer {
-	return Peer{Send: a.masters.Do, Probe: "/agents/" + url.PathEscape(a.id) + "/volumes"}
+func (a volumeAgent) peer() watchdog.Peer {
+	return watchdog.Peer{Send: a.masters.Do, Probe: "/agents/" + url.PathEscape(a.id) + "/volumes"}
 }
 
 func (a volumeAgent) call(ctx context.Context, method, path string, into any) error {

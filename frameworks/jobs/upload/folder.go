@@ -221,7 +221,7 @@ func (f *Folder) Check(team, digest string, size int64) error {
 	}
 	if !isImages(team) && size > f.MaxSize {
 		return rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the upload has %s, and the limit is %s; leave files out with "+
-			".gitignore, or ask an operator to raise the scheduler's max_upload_mib", MiB(size), MiB(f.MaxSize)))
+			".gitignore, or ask an operator to raise the scheduler's max_upload_mib", job.MiB(size), job.MiB(f.MaxSize)))
 	}
 	release, err := f.reserve(team, digest, size)
 	if err != nil {
@@ -265,7 +265,7 @@ func noRoom(name string, taken, quota, size int64) error {
 	}
 	return rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the %s of team %s take %s of %s, so %s more don't fit; "+
 		"remove %s or ask an operator to raise the scheduler's team_%[1]s_mib",
-		kind, team, MiB(taken), MiB(quota), MiB(size), remove))
+		kind, team, job.MiB(taken), job.MiB(quota), job.MiB(size), remove))
 }
 
 // Limits returns a team's upload limits and current usage.
@@ -325,9 +325,4 @@ func (f *Folder) verify(team, digest string, maxSize int64) error {
 		return nil
 	}
 	return errors.Join(fmt.Errorf("upload %s of team %s is damaged; deleting this scheduler's copy", digest, team), os.Remove(f.path(team, digest)))
-}
-
-// MiB formats a size.
-func MiB(size int64) string {
-	return strings.TrimSuffix(fmt.Sprintf("%.1f", float64(size)/(1<<20)), ".0") + " MiB"
 }

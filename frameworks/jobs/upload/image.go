@@ -78,7 +78,7 @@ func parseManifest(text []byte) (manifest, error) {
 	case len(m.Layers) > maxLayers:
 		return manifest{}, fmt.Errorf("it has more than %d layers", maxLayers)
 	case m.Config.Size > maxConfig:
-		return manifest{}, fmt.Errorf("its config has more than %s", MiB(maxConfig))
+		return manifest{}, fmt.Errorf("its config has more than %s", job.MiB(maxConfig))
 	}
 	for _, blob := range append(m.Layers, m.Config) {
 		digest := blob.Digest.String()

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
@@ -90,7 +91,7 @@ func (f *Folder) ensureDisk(name string, size, remaining int64) error {
 	return rest.NewError(http.StatusRequestEntityTooLarge, fmt.Sprintf("the disk of the scheduler's machine is too full for %s more: "+
 		"it has %s free, and %s must stay free. Dropping the old versions of team %s wouldn't be enough; remove images with "+
 		"`mezzo image remove` or jobs with `mezzo job stop --purge`, or ask an operator for more disk space",
-		MiB(size), MiB(free), MiB(floor), team))
+		job.MiB(size), job.MiB(free), job.MiB(floor), team))
 }
 
 // A file, or all of a team's files, count as small up to this fraction of the disk's margin. That's 160 MiB on a large disk.

@@ -1,4 +1,5 @@
-package scheduler
+// Package watchdog ends long requests, such as the transfer of a volume, when their peer stops answering.
+package watchdog
 
 import (
 	"context"
@@ -46,7 +47,12 @@ func (p Peer) Do(ctx context.Context, r leader.Request) (*http.Response, error) 
 	return response, nil
 }
 
-// watch returns a context that ends when the peer has been unreachable for PeerTimeout. The caller stops the watchdog.
+// Watch returns a context that ends when the peer has been unreachable for PeerTimeout, or when the caller calls stop.
+func (p Peer) Watch(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, dog := p.watch(ctx)
+	return ctx, dog.stop
+}
+
 func (p Peer) watch(ctx context.Context) (context.Context, *watchdog) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	dog := &watchdog{cancel: cancel, cause: func() error { return context.Cause(ctx) }}

@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
@@ -75,7 +76,7 @@ func TestWhichTeamGetsARequest(t *testing.T) {
 		}, &s.rosters)
 		path := "/"
 		if c.endpoints {
-			path = endpointsPath + "site"
+			path = api.EndpointsPath + "site"
 		}
 		team, err := s.chooseTeam(httptest.NewRequest(http.MethodGet, path+"?team="+c.named, nil), access.Caller{Identity: c.who})
 		if refused, ok := errors.AsType[rest.Error](err); ok {

@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
@@ -27,7 +28,7 @@ func (p *pieces) Write(b []byte) (int, error) {
 func TestListsAreWrittenOneByOne(t *testing.T) {
 	t.Parallel()
 	const n = 100
-	j, status := &job.Job{}, Status{Number: 7}
+	j, status := &job.Job{}, api.Status{Number: 7}
 	for i := range n {
 		j.Versions = append(j.Versions, &job.Version{Spec: job.Spec{Name: fmt.Sprint(i)}, Secrets: map[string][]byte{"key": {1}}})
 		status.Instances = append(status.Instances, &job.Instance{Index: i})
@@ -40,12 +41,12 @@ func TestListsAreWrittenOneByOne(t *testing.T) {
 			t.Fatalf("pieces of up to %d bytes; error %v", w.largest, err)
 		}
 	}
-	var history []Revision
+	var history []api.Revision
 	if get(revisions(j), &history); len(history) != n || len(history[n-1].Changes) != 1 || history[0].Secrets != nil {
 		t.Errorf("the history is %+v", history)
 	}
-	var got Status
-	if get(status.pieces(), &got); len(got.Instances) != n || got.Number != 7 {
+	var got api.Status
+	if get(pieces(status), &got); len(got.Instances) != n || got.Number != 7 {
 		t.Errorf("the status is %+v", got)
 	}
 }

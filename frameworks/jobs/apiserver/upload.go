@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"bufio"
@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
@@ -19,10 +20,6 @@ import (
 )
 
 const (
-	uploadsPath = "/v1/uploads/"
-	imagesPath  = "/v1/images"
-	// uploadStall is how long an upload may go without progress. Its total time is unlimited.
-	uploadStall = time.Minute
 	// maxOffer limits the size of a job.UploadOffer, which announces an upload. It's big enough for the largest job.
 	maxOffer = 256 << 10
 	// copyMemory estimates the memory needed to decrypt and stream an upload.
@@ -31,7 +28,7 @@ const (
 
 // isUpload reports whether a request's body is an upload or a volume archive. Such bodies are streamed, never read into memory.
 func isUpload(r *http.Request) bool {
-	return r.Method == http.MethodPut && (strings.HasPrefix(r.URL.Path, uploadsPath) || r.URL.Path == importPath)
+	return r.Method == http.MethodPut && (strings.HasPrefix(r.URL.Path, api.UploadsPath) || r.URL.Path == api.ImportPath)
 }
 
 // steadyBody replaces the timeout for a whole body with a timeout for each read. Reads fail once the request is
@@ -48,7 +45,7 @@ func (b steadyBody) Read(p []byte) (int, error) {
 	if b.ctx.Err() != nil {
 		return 0, context.Cause(b.ctx)
 	}
-	_ = b.control.SetReadDeadline(time.Now().Add(uploadStall))
+	_ = b.control.SetReadDeadline(time.Now().Add(api.UploadStall))
 	n, err := b.ReadCloser.Read(p)
 	if errors.Is(err, io.EOF) {
 		_ = b.control.SetReadDeadline(time.Time{})

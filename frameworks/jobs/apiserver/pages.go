@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
@@ -122,30 +123,17 @@ func (s *Server) usable(ctx context.Context, who access.Caller, chosen string) (
 	return teams, nil
 }
 
-// Demand is what a queued job asks for. The resources are per instance.
-type Demand struct {
-	Priority    int       `json:"priority,omitempty"`
-	Gang        bool      `json:"gang,omitempty"`
-	Preemptible bool      `json:"preemptible,omitempty"`
-	CPUs        float64   `json:"cpus"`
-	Mem         float64   `json:"mem"`
-	Disk        float64   `json:"disk,omitempty"`
-	GPUs        int       `json:"gpus,omitempty"`
-	GPUFraction float64   `json:"gpu_fraction,omitempty"`
-	Since       time.Time `json:"since"`
-}
-
-func demandOf(j *job.Job) *Demand {
+func demandOf(j *job.Job) *api.Demand {
 	if !j.Queued {
 		return nil
 	}
 	return needsOf(j)
 }
 
-func needsOf(j *job.Job) *Demand {
+func needsOf(j *job.Job) *api.Demand {
 	v := j.Current()
 	s, t := &v.Spec, v.Spec.Task.Request()
-	d := &Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction, v.Time}
+	d := &api.Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction, v.Time}
 	if s.Type == job.Batch {
 		d.Since = j.LastRun().Started
 	}

@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"cmp"
@@ -8,12 +8,13 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 func teamIn(r *http.Request) string {
-	return cmp.Or(r.Header.Get(teamHeader), r.URL.Query().Get("team"))
+	return cmp.Or(r.Header.Get(api.TeamHeader), r.URL.Query().Get("team"))
 }
 
 // chooseTeam returns the team that a request names, or else the sender's only team. It never guesses among several teams. If it did,
@@ -30,7 +31,7 @@ func (s *Server) chooseTeam(r *http.Request, who access.Caller) (*Team, error) {
 	switch {
 	case len(found) > 1:
 		return nil, rest.NewError(http.StatusBadRequest, fmt.Sprintf("%s may use several teams, such as %s and %s; choose one with --team, MEZZO_TEAM or the header %s",
-			who.Name(), found[0].Name, found[1].Name, teamHeader))
+			who.Name(), found[0].Name, found[1].Name, api.TeamHeader))
 	case len(found) == 0 && s.lacksTeams():
 		return nil, errNoTeams
 	case len(found) == 1:

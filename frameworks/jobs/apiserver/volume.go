@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"cmp"
@@ -8,12 +8,15 @@ import (
 	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
-func isExport(r *http.Request) bool { return r.Method == http.MethodGet && r.URL.Path == exportPath }
+func isExport(r *http.Request) bool {
+	return r.Method == http.MethodGet && r.URL.Path == api.ExportPath
+}
 
 func listVolumes(t *access.Team, r *http.Request) (any, error) {
 	return t.ListVolumes(r.Context())

@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"cmp"
@@ -8,19 +8,10 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
-
-// History is a group's releases.
-type History struct {
-	// Current is the number of the good release that all of the group's running jobs are on. It's 0 if there is none, as during a release.
-	Current int `json:"current"`
-	// Previous is the number of the release that a rollback goes to by default, or 0.
-	Previous int `json:"previous"`
-	// Releases has the oldest one first.
-	Releases job.Releases `json:"releases"`
-}
 
 var commitPattern = regexp.MustCompile(`^([0-9a-f]{7,64}(-dirty)?)?$`)
 
@@ -41,7 +32,7 @@ func groupIn(r *http.Request) string { return strings.TrimSuffix(r.PathValue("na
 
 func listReleases(t *access.Team, r *http.Request) (any, error) {
 	all, current, err := t.Releases(r.Context(), groupIn(r))
-	return History{Current: cmp.Or(current, &job.Release{}).Number, Previous: all.RollbackTarget(), Releases: all}, err
+	return api.History{Current: cmp.Or(current, &job.Release{}).Number, Previous: all.RollbackTarget(), Releases: all}, err
 }
 
 func rollBackGroup(t *access.Team, r *http.Request) (any, error) {

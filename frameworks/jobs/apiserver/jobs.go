@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/discovery"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
@@ -28,75 +29,6 @@ const longestWatch = 30 * time.Second
 // usualStart is how long it's normal for a new instance to fail its checks.
 const usualStart = 5 * time.Second
 
-// Status is how a job is doing. It has no Versions.
-type Status struct {
-	job.Job
-
-	Type job.Type `json:"type"`
-	// Owner is who has started the job. It's left out in a cluster without authentication.
-	Owner string `json:"owner,omitempty"`
-	// Mine is set if you are the job's owner.
-	Mine bool `json:"mine,omitempty"`
-	// Person is set for a personal job, which only this person and the team's owners may change or enter.
-	Person string `json:"person,omitempty"`
-	// Number and Reason are those of the current version.
-	Number int    `json:"version"`
-	Reason string `json:"reason"`
-	// Released is the version that one-off commands use: the current one, or the last good release's while a later one hasn't succeeded.
-	Released int `json:"released"`
-	// Count is that of the current version.
-	Count int `json:"count,omitempty"`
-	// Framework is the ID of the team's framework. With an instance's agent and ID, it says where the sandbox is.
-	Framework string `json:"framework_id,omitempty"`
-	// MainTask is the name of the current version's main task, if it has others.
-	MainTask string `json:"main_task,omitempty"`
-	// Images has the digests of the current version's images, by name, and those of the latest run. Lists leave it out.
-	Images job.Digests `json:"images,omitempty"`
-	// ScheduleOff is set for a cron job in a preview, unless its schedule is on there.
-	ScheduleOff bool `json:"schedule_off,omitempty"`
-	// FrontDoor is set if the current version is a front door.
-	FrontDoor bool `json:"front_door,omitempty"`
-	// OldRoutes has the hosts whose front door lacks the latest routes, each with a number that grows when that door gets newer ones.
-	OldRoutes map[string]int `json:"old_routes,omitempty"`
-	// Autoscale is that of the current version.
-	Autoscale *job.Autoscale `json:"autoscale,omitempty"`
-	// Parameters and DispatchOf are those of the current version. Lists leave out the values of a dispatch.
-	Parameters []job.Parameter `json:"parameters,omitempty"`
-	DispatchOf string          `json:"dispatch_of,omitempty"`
-	// OneOff is set for the job of a one-off command.
-	OneOff bool `json:"one_off,omitempty"`
-	// Position is the job's place in the team's queue, from 1, or 0 if it isn't queued.
-	Position int `json:"position,omitempty"`
-	// Demand is set while it's queued.
-	Demand *Demand `json:"demand,omitempty"`
-	// Templates says what is wrong with the files that are templates, and whether instances wait for a change.
-	Templates []string `json:"templates,omitempty"`
-	// Volumes says which backups have failed or are overdue, which paths aren't kept, and which volumes were lost.
-	Volumes []string `json:"volumes,omitempty"`
-	// Routes says how the job's routes are doing. Lists leave it out.
-	Routes []job.RouteStatus `json:"routes,omitempty"`
-	// Certificates has one for each host of the job's routes, unless those have tls = "none". Lists leave it out.
-	Certificates []job.CertificateStatus `json:"certificates,omitempty"`
-	// NotReady is the last result of a failing check of the current version. It leaves out instances that have only just started.
-	NotReady string `json:"not_ready,omitempty"`
-	// PullProgress says how far an agent has come with pulling one of the job's images. It's only set if the query has "pull".
-	PullProgress string `json:"pull_progress,omitempty"`
-	// Serving counts the instances that get requests, Updated the ready ones of the current version, and Old those of others.
-	Serving int `json:"serving"`
-	Updated int `json:"updated"`
-	Old     int `json:"old"`
-	// OldServing counts the old instances that still get requests.
-	OldServing int             `json:"old_serving,omitempty"`
-	Instances  []*job.Instance `json:"instances,omitempty"`
-}
-
-// Revision is a version without its secrets, and how it differs from the one before.
-type Revision struct {
-	job.Version
-
-	Changes []string `json:"changes,omitempty"`
-}
-
 // route answers a request. It gets the team only as the caller may use it, so it can't forget to ask the policies.
 type route func(*access.Team, *http.Request) (any, error)
 
@@ -109,44 +41,44 @@ func (answer route) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 func (t *Team) routes() map[string]http.Handler {
 	return map[string]http.Handler{
-		"GET /v1/jobs":                       route(list),
-		"POST /v1/jobs":                      submission(submit),
-		"POST /v1/plan":                      submission(plan),
-		"POST /v1/missing-images":            submission(missingImages),
-		"GET /v1/jobs/{name...}":             route(status),
-		"GET /v1/history/{name...}":          route(history),
-		"GET /v1/releases/{name...}":         route(listReleases),
-		"POST /v1/releases/{name...}":        route(rollBackGroup),
-		"GET /v1/file/{name...}":             route(fileOfJob),
-		"GET /v1/usage/{name...}":            route(usageOfJob),
-		"GET /v1/day/{name...}":              route(dayOfJob),
-		"GET /v1/refusals/{name...}":         route(refusalsOfJob),
-		"GET /v1/preview/{name...}":          route(isPreview),
-		"POST /v1/rollback/{name...}":        route(rollback),
-		"POST /v1/promote/{name...}":         route(promote),
-		"POST /v1/abandon/{name...}":         route(abandon),
-		"POST /v1/dispatch/{name...}":        route(dispatch),
-		"GET /v1/dispatches/{name...}":       route(listDispatches),
-		"POST /v1/idle/{name...}":            route(markIdle),
-		"POST /v1/lease/{name...}":           renewLease(job.LeaseTime),
-		"POST /v1/detach/{name...}":          renewLease(job.DetachedTime),
-		"GET /v1/uploads":                    route(uploadLimits),
-		"POST " + uploadsPath + "{digest}":   route(offerUpload),
-		"PUT " + uploadsPath + "{digest}":    handler(receiveUpload),
-		"GET " + imagesPath:                  route(listImages),
-		"POST " + imagesPath:                 route(setTag),
-		"GET " + volumesPath:                 route(listVolumes),
-		"POST " + volumesPath + "/backup":    onVolume(job.BackUpVolume, (*access.Team).StartVolumeOperation),
-		"POST " + volumesPath + "/restore":   onVolume(job.RestoreVolume, (*access.Team).StartVolumeOperation),
-		"POST " + volumesPath + "/move":      onVolume(job.MoveVolume, (*access.Team).StartVolumeOperation),
-		"POST " + volumesPath + "/adoption":  onVolume(job.AdoptVolume, (*access.Team).StartVolumeOperation),
-		"POST " + volumesPath + "/resize":    onVolume(job.GrowVolume, (*access.Team).StartVolumeOperation),
-		"POST " + volumesPath + "/cancel":    onVolume("", (*access.Team).CancelVolumeOperation),
-		"POST " + volumesPath + "/delete":    onVolume("", (*access.Team).DeleteVolume),
-		"GET " + exportPath:                  handler(exportVolume),
-		"PUT " + importPath:                  handler(importVolume),
-		"GET /v1/secrets":                    route(listSecrets),
-		"GET " + endpointsPath + "{name...}": handler(t.endpoints),
+		"GET /v1/jobs":                           route(list),
+		"POST /v1/jobs":                          submission(submit),
+		"POST /v1/plan":                          submission(plan),
+		"POST /v1/missing-images":                submission(missingImages),
+		"GET /v1/jobs/{name...}":                 route(status),
+		"GET /v1/history/{name...}":              route(history),
+		"GET /v1/releases/{name...}":             route(listReleases),
+		"POST /v1/releases/{name...}":            route(rollBackGroup),
+		"GET /v1/file/{name...}":                 route(fileOfJob),
+		"GET /v1/usage/{name...}":                route(usageOfJob),
+		"GET /v1/day/{name...}":                  route(dayOfJob),
+		"GET /v1/refusals/{name...}":             route(refusalsOfJob),
+		"GET /v1/preview/{name...}":              route(isPreview),
+		"POST /v1/rollback/{name...}":            route(rollback),
+		"POST /v1/promote/{name...}":             route(promote),
+		"POST /v1/abandon/{name...}":             route(abandon),
+		"POST /v1/dispatch/{name...}":            route(dispatch),
+		"GET /v1/dispatches/{name...}":           route(listDispatches),
+		"POST /v1/idle/{name...}":                route(markIdle),
+		"POST /v1/lease/{name...}":               renewLease(job.LeaseTime),
+		"POST /v1/detach/{name...}":              renewLease(job.DetachedTime),
+		"GET /v1/uploads":                        route(uploadLimits),
+		"POST " + api.UploadsPath + "{digest}":   route(offerUpload),
+		"PUT " + api.UploadsPath + "{digest}":    handler(receiveUpload),
+		"GET " + api.ImagesPath:                  route(listImages),
+		"POST " + api.ImagesPath:                 route(setTag),
+		"GET " + api.VolumesPath:                 route(listVolumes),
+		"POST " + api.VolumesPath + "/backup":    onVolume(job.BackUpVolume, (*access.Team).StartVolumeOperation),
+		"POST " + api.VolumesPath + "/restore":   onVolume(job.RestoreVolume, (*access.Team).StartVolumeOperation),
+		"POST " + api.VolumesPath + "/move":      onVolume(job.MoveVolume, (*access.Team).StartVolumeOperation),
+		"POST " + api.VolumesPath + "/adoption":  onVolume(job.AdoptVolume, (*access.Team).StartVolumeOperation),
+		"POST " + api.VolumesPath + "/resize":    onVolume(job.GrowVolume, (*access.Team).StartVolumeOperation),
+		"POST " + api.VolumesPath + "/cancel":    onVolume("", (*access.Team).CancelVolumeOperation),
+		"POST " + api.VolumesPath + "/delete":    onVolume("", (*access.Team).DeleteVolume),
+		"GET " + api.ExportPath:                  handler(exportVolume),
+		"PUT " + api.ImportPath:                  handler(importVolume),
+		"GET /v1/secrets":                        route(listSecrets),
+		"GET " + api.EndpointsPath + "{name...}": handler(t.endpoints),
 	}
 }
 
@@ -232,9 +164,9 @@ func missingImages(ctx context.Context, t *access.Team, s job.Submission) (map[s
 	return t.MissingImages(ctx, s.Jobs)
 }
 
-func describe(t *access.Team, state *job.State, j *job.Job, brief bool) Status {
+func describe(t *access.Team, state *job.State, j *job.Job, brief bool) api.Status {
 	v := j.Current()
-	s := Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
+	s := api.Status{Job: *j, Type: v.Spec.Type, Number: v.Number, Reason: v.Reason, Autoscale: v.Spec.Autoscale, Instances: state.Instances(j.Name)}
 	s.ScheduleOff = v.Spec.ScheduleIsOff()
 	s.Versions, s.Waiting, s.Demand = nil, t.Waiting(j, s.Instances), demandOf(j)
 	if s.DispatchOf = v.Spec.DispatchOf; !brief || s.DispatchOf == "" {
@@ -281,7 +213,7 @@ func list(t *access.Team, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, positions := []Status{}, view.Whole.Positions()
+	all, positions := []api.Status{}, view.Whole.Positions()
 	for _, j := range view.Visible.Jobs() {
 		s := describe(t, view.Visible, j, true)
 		s.Position = positions[j.Name]
@@ -305,11 +237,11 @@ func status(t *access.Team, r *http.Request) (any, error) {
 		admit.From(r.Context()).Pause() // a slow agent must not keep other reads waiting
 		s.PullProgress = t.PullProgress(r.Context(), state, j)
 	}
-	return s.pieces(), nil
+	return pieces(s), nil
 }
 
 // pieces returns the status in a form that encodes one instance at a time.
-func (s Status) pieces() any {
+func pieces(s api.Status) any {
 	instances := s.Instances
 	if len(instances) == 0 {
 		return s
@@ -332,7 +264,7 @@ func history(t *access.Team, r *http.Request) (any, error) {
 
 func revisions(j *job.Job) rest.LongList {
 	return rest.LongList{Length: len(j.Versions), Item: func(n int) any {
-		r := Revision{*j.Versions[n], job.Diff(j.Versions[max(0, n-1)], j.Versions[n])}
+		r := api.Revision{*j.Versions[n], job.Diff(j.Versions[max(0, n-1)], j.Versions[n])}
 		r.Secrets = nil
 		return r
 	}}

@@ -1,6 +1,6 @@
-// Package api is the scheduler's HTTP API, and a client for it. It finds a request's caller and team. Package access then asks the
+// Package apiserver serves the scheduler's HTTP API and its pages. It finds a request's caller and team. Package access then asks the
 // policies about whatever a route reads or changes.
-package api
+package apiserver
 
 import (
 	"bytes"
@@ -19,10 +19,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/scheduler"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/upload"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/watchdog"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
@@ -31,11 +32,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
-)
-
-const (
-	teamHeader    = "Mezzo-Team"
-	endpointsPath = "/v1/endpoints/"
 )
 
 // Server has the settings of the API.
@@ -209,8 +205,8 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 	if isUpload(r) {
 		r.Body = steadyBody{r.Body, ctx, http.NewResponseController(w)}
 	}
-	if isExport(r) || r.URL.Path == importPath {
-		go listener.CloseIfSilent(ctx, scheduler.PeerTimeout)
+	if isExport(r) || r.URL.Path == api.ImportPath {
+		go listener.CloseIfSilent(ctx, watchdog.PeerTimeout)
 	}
 	return s.admitted(payer(who, standing, t), s.onLeader(t.serve))(w, r.WithContext(ctx))
 }

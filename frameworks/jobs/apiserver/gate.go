@@ -1,4 +1,4 @@
-package api
+package apiserver
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
@@ -40,7 +41,7 @@ func isStream(r *http.Request) bool { return r.Method == http.MethodGet && r.URL
 
 // isWatch reports whether a request is for endpoints. It may wait for them to change.
 func isWatch(r *http.Request) bool {
-	return r.Method == http.MethodGet && strings.HasPrefix(r.URL.EscapedPath(), endpointsPath)
+	return r.Method == http.MethodGet && strings.HasPrefix(r.URL.EscapedPath(), api.EndpointsPath)
 }
 
 func classOf(r *http.Request) admit.Class {
