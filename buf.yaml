@@ -22,10 +22,7 @@ modules:
         - COMMENT_MESSAGE
     breaking:
       use:
-        - FILE
-        - WIRE_JSON
-      except:
-        - FILE_SAME_GO_PACKAGE # no other module can import it
+        - WIRE_JSON # no other module can import its Go code
 lint:
   use:
     - STANDARD

@@ -26,7 +26,9 @@ import (
 const connectTimeout = 30 * time.Second
 
 // ErrCantForward means that a daemon is too old to forward ports.
-var ErrCantForward = errors.New("the master or the task's agent runs release 0.2.0 or older, which can't forward ports; upgrade both")
+//
+// Deprecated: No call returns it, because every daemon that works with this package forwards ports.
+var ErrCantForward = errors.New("the master or the task's agent can't forward ports")
 
 // PortOf resolves a TCP port's name or number to the port number inside the task. Get the task from FindReadyTask.
 func PortOf(task *mesos.Task, port string) (uint16, error) {
@@ -111,7 +113,7 @@ func (c *Container) Connect(ctx context.Context, port uint16) (*Tunnel, error) {
 	return &Tunnel{in: resp.Body, out: out, cancel: cancel}, nil
 }
 
-// MayConnect returns an error if the policies forbid Connect, or a daemon is too old for it. It doesn't connect to the task.
+// MayConnect returns an error if the policies forbid Connect. It doesn't connect to the task.
 func (c *Container) MayConnect(ctx context.Context, port uint16) error {
 	resp, err := c.forward(ctx, port, true, leader.Request{})
 	if err == nil {
@@ -128,11 +130,7 @@ func (c *Container) forward(ctx context.Context, port uint16, onlyCheck bool, re
 	query := url.Values{"container": {strings.Join(ids, ".")}, "port": {fmt.Sprint(port)}, "check": {fmt.Sprint(onlyCheck)}}
 	req.Method, req.Path = http.MethodPost, "/forward?"+query.Encode()
 	req.Header = http.Header{"Content-Type": {"application/recordio"}}
-	resp, err := c.post(ctx, req)
-	if status, ok := errors.AsType[*leader.StatusError](err); ok && strings.HasPrefix(status.Text, "404 Not Found") {
-		return nil, ErrCantForward // the 404 for a missing agent or container has a different text
-	}
-	return resp, err
+	return c.post(ctx, req)
 }
 
 // Relay copies data both ways between the tunnel and conn, and then closes both. It passes on half-closes. If either

@@ -16,11 +16,11 @@ type InactiveAgent struct {
 	State string `json:"state"`
 }
 
-// InactiveAgents returns the inactive agents. It returns none if policies hide them, or if the master is older than release 0.3.0.
+// InactiveAgents returns the inactive agents. It returns none if policies hide them.
 func (c *Client) InactiveAgents(ctx context.Context) ([]InactiveAgent, error) {
 	var agents []InactiveAgent
 	err := c.GetJSON(ctx, nil, "/inactive-agents", &agents)
-	if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusNotFound) {
+	if leader.IsStatus(err, http.StatusForbidden) {
 		return nil, nil
 	}
 	return agents, err

@@ -16,7 +16,7 @@ type RefusingAgent struct {
 }
 
 // RefusingAgents returns the agents that refuse new tasks. It reads /slaves, because Mesos's operator API doesn't
-// report refusals. The list is empty if /slaves is disabled, or if the master is too old.
+// report refusals. The list is empty if /slaves is disabled.
 func (c *Client) RefusingAgents(ctx context.Context) ([]RefusingAgent, error) {
 	var listed struct {
 		Agents []RefusingAgent `json:"slaves"`
@@ -25,11 +25,5 @@ func (c *Client) RefusingAgents(ctx context.Context) ([]RefusingAgent, error) {
 	if leader.IsStatus(err, http.StatusForbidden) {
 		err = nil
 	}
-	refusing := []RefusingAgent{}
-	for _, a := range listed.Agents {
-		if a.Refusal != "" { // older masters ignore the query parameter and list all agents
-			refusing = append(refusing, a)
-		}
-	}
-	return refusing, err
+	return append([]RefusingAgent{}, listed.Agents...), err
 }

@@ -47,5 +47,4 @@ const (
 var (
 	ErrTokenRefused = link.ErrTokenRefused
 	NewLinkClient   = link.NewClient
-	Executors       = linkv1.Executors
 )

@@ -48,8 +48,7 @@ func (p *process) dial() {
 	p.m.links = append(p.m.links, k)
 	state := p.a.State()
 	hello := &linkv1.Hello{
-		Capabilities: []string{linkv1.Executors},
-		Version:      state.Version, AgentId: state.AgentID, Instance: state.Instance, Epoch: state.Epoch,
+		Version: state.Version, AgentId: state.AgentID, Instance: state.Instance, Epoch: state.Epoch,
 	}
 	k.up[control].send(func() { k.accept(hello) })
 	p.w.after(10*time.Second, func() {

@@ -43,7 +43,7 @@ func startPosingAgent(t *testing.T, c *cluster.Cluster) *posingAgent {
 }
 
 func (a *posingAgent) Hello() *hosttest.Hello {
-	return &hosttest.Hello{Version: "posing", Instance: "posing", AgentId: a.ID(), Capabilities: []string{hosttest.Executors}}
+	return &hosttest.Hello{Version: "posing", Instance: "posing", AgentId: a.ID()}
 }
 
 func (a *posingAgent) ID() string {

@@ -23,9 +23,6 @@ deny contains "no endpoints" if { input.kind == "endpoint"; not admin }
 
 // The current daemons and shipped policies work with the earlier release's authorizer, which refuses actions that it doesn't know.
 func TestReleasedAuthorizer(t *testing.T) {
-	if fromOldest() {
-		t.Skip("its policies don't have input.access")
-	}
 	operator := cluster.Login{Principal: "operator", Secret: "1"}
 	logins := cluster.Write(t, t.TempDir(), "credentials.json", `{"credentials": [{"principal": "operator", "secret": "1"}]}`)
 	c := cluster.New(t, cluster.Site{

@@ -49,14 +49,7 @@ func TestAgentGainsGPUAttributes(t *testing.T) {
 	root = t.TempDir() // an empty driver root keeps the plugin from starting
 	restart(cluster.Suite.Bin, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
 	root = d.Root
-	switch {
-	case fromOldest():
-		restart(release, "gpu_memory=plenty")
-	case *releaseCommit == recorded.Release:
-		restart(release, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
-	default:
-		restart(release, "gpu_memory=plenty", "gpu_model=Tesla-T4")
-	}
+	restart(release, "gpu_memory=plenty", "gpu_model=Tesla-T4", "gpu_parts=true")
 	f.Kill("holder", 0)
 	f.End("holder", "STARTING RUNNING KILLED")
 }

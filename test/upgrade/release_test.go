@@ -4,12 +4,10 @@ package upgrade
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -17,20 +15,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-var releaseCommit = flag.String("release", recorded.Release, "the commit of the release to upgrade from")
-
-// fromOldest reports whether the upgrade starts from c17f77ff, which has no isolator-linux and no attributes for GPUs, and ignores an image's USER.
-func fromOldest() bool { return *releaseCommit == "c17f77ff" }
-
 func TestMain(m *testing.M) { cluster.Main(m) }
 
 // releaseBin returns the folder with the release's programs. It builds them if necessary.
 func releaseBin(t *testing.T) string {
 	t.Helper()
-	if !slices.Contains(recorded.Releases(), *releaseCommit) {
-		t.Fatalf("-release must be one of %q", recorded.Releases())
-	}
-	return recorded.Programs(t, *releaseCommit)
+	return recorded.Programs(t, recorded.Release)
 }
 
 // run runs the `mezzo` binary in the bin folder. Any goroutine can call it. The status is -1 if the command hangs or can't start.
@@ -59,7 +49,7 @@ func says(t *testing.T, r cluster.Result, texts ...string) string {
 
 // The release's plugins pass today's conformance tests.
 func TestReleasePlugins(t *testing.T) {
-	release := recorded.Checkout(t, *releaseCommit, "configs")
+	release := recorded.Checkout(t, recorded.Release, "configs")
 	bin, local := filepath.Join(release, "bin"), filepath.Join(release, "configs", "local.hcl")
 	text, err := os.ReadFile(local)
 	recorded.Must(t, err, os.Symlink(releaseBin(t), bin))
@@ -72,17 +62,8 @@ func TestReleasePlugins(t *testing.T) {
 	verified := map[string][]string{
 		"allocator-drf": {"--config", local}, "authorizer-opa": {"--config", local}, "isolator-cgroups": {"--config", local},
 		"isolator-cni": {"--network", "none"}, "isolator-disk": nil, "isolator-oci": {"--config", local}, "isolator-process": nil,
-		"volume-local": nil, "volume-tmpfs": nil, "oversubscription-slack": nil,
+		"isolator-linux": nil, "volume-local": nil, "volume-tmpfs": nil, "oversubscription-slack": nil,
 		"logger-archive": nil, "hook-site": nil, "secret-files": nil, "authenticator-tokens": nil,
-	}
-	if fromOldest() { // that release allocates a volume's full size up front, and the checks create dozens of volumes
-		small := strings.Replace(string(text), `plugin "volume" "local" {}`, `plugin "volume" "local" {
-			config { size = "16MiB" }
-		}`, 1)
-		cluster.Write(t, filepath.Dir(local), "small.hcl", small)
-		verified["volume-local"] = []string{"--config", filepath.Join(filepath.Dir(local), "small.hcl")}
-	} else {
-		verified["isolator-linux"] = nil
 	}
 	for plugin, flags := range verified {
 		t.Run(plugin, func(t *testing.T) {

@@ -44,7 +44,7 @@ type master struct {
 func startSite(t *testing.T) *site {
 	s := &site{Cluster: &cluster.Cluster{T: t, Dir: t.TempDir()}, release: releaseBin(t)}
 	s.Site = cluster.Site{Operator: operator, Plugins: filepath.Join(s.Dir, "plugins")}
-	s.configs = filepath.Join(recorded.Checkout(t, *releaseCommit, "configs"), "configs")
+	s.configs = filepath.Join(recorded.Checkout(t, recorded.Release, "configs"), "configs")
 	// Plugins run as separate users, which need access to the policy folder.
 	recorded.Must(t, os.Chmod(filepath.Dir(s.Dir), 0o755), os.Chmod(s.Dir, 0o755), os.Mkdir(s.Site.Plugins, 0o755),
 		os.CopyFS(filepath.Join(s.Dir, "policies"), os.DirFS(filepath.Join(s.configs, "policies"))))

@@ -163,8 +163,8 @@ func (ts *tasks) finish() {
 			continue
 		}
 		user := "65534\n"
-		if strings.Contains(id, "-image-") && !fromOldest() {
-			user = "4321\n" // the image's USER, which the oldest release ignores
+		if strings.Contains(id, "-image-") {
+			user = "4321\n" // the image's USER
 		}
 		says(ts.T, u.mezzo("exec", id, "--", "id", "-u"), user)
 		u.mezzo("exec", id, "--", "sh", "-c", "touch $MESOS_SANDBOX/end") // may fail, because the task can exit first and end the session

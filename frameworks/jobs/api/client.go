@@ -185,8 +185,8 @@ func (c *Client) send(ctx context.Context, u *url.URL, r leader.Request, patienc
 	return leader.Read(answer)
 }
 
-// olderScheduler matches the refusals of a scheduler that doesn't know a field or a path.
-var olderScheduler = regexp.MustCompile(`json: unknown field "|^404 page not found`)
+// olderScheduler matches the refusals of a scheduler that doesn't know a field, a path, or how to scale any job.
+var olderScheduler = regexp.MustCompile(`json: unknown field "|^404 page not found|doesn't autoscale; change its count`)
 
 // explain returns a scheduler's refusal. If the user can't tell from it that the scheduler is too old, explain says so.
 func explain(status *leader.StatusError) error {

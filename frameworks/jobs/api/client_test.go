@@ -12,9 +12,10 @@ import (
 func TestRefusalsOfAnOlderSchedulerSayToUpgrade(t *testing.T) {
 	t.Parallel()
 	for text, isOlder := range map[string]bool{
-		`invalid job: json: unknown field "survive_oom"`: true,
-		"404 page not found":                             true,
-		`job "web": not found`:                           false,
+		`invalid job: json: unknown field "survive_oom"`:          true,
+		`conflict: job "web" doesn't autoscale; change its count`: true,
+		"404 page not found":   true,
+		`job "web": not found`: false,
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			http.Error(w, text, http.StatusBadRequest)

@@ -76,8 +76,6 @@ func inheritVolumes(s, stored *job.Spec) {
 		switch {
 		case n < 0 && old.Anonymous && canInherit(s, old):
 			s.Task.Volumes = append(s.Task.Volumes, old)
-		case n >= 0 && old.Anonymous && old.Name == s.Task.Volumes[n].Name: // the 0.2.0 CLI drops the Anonymous field
-			s.Task.Volumes[n].Anonymous, s.Task.Volumes[n].Shared = true, false
 		case n < 0 || !s.Task.Volumes[n].Anonymous || !old.Local():
 		case old.Anonymous:
 			s.Task.Volumes[n].Name = old.Name

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 const greetingTime = 3 * time.Second
@@ -21,7 +23,7 @@ type greeting struct {
 	ID      string `json:"id"`
 	Group   string `json:"group"`
 	Applied uint64 `json:"applied"`
-	// Address is the answering scheduler's own Raft address. Earlier releases leave it out.
+	// Address is the answering scheduler's own Raft address.
 	Address string `json:"address"`
 	// About is only in answers.
 	About group.About `json:"about,omitzero"`
@@ -37,7 +39,7 @@ func (f *folder) dial(ctx context.Context, id, address string) (conn net.Conn, a
 	if err = raftfix.WriteGreeting(conn, greeting{ID: id, Group: f.group()}); err == nil {
 		err = raftfix.ReadGreeting(conn, &answer)
 	}
-	if err != nil || id == "" {
+	if err = cmp.Or(err, version.CheckPeer("the job scheduler at "+address, answer.About.Version)); err != nil || id == "" {
 		conn.Close()
 	}
 	return conn, answer, err

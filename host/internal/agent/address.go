@@ -4,9 +4,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"slices"
-
-	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
 // chooseAddress picks the address that the agent advertises on a new connection to the master. The agent's tasks are advertised at
@@ -20,7 +17,7 @@ func (a *Agent) chooseAddress(e MasterConnected) {
 		return
 	}
 	ip := host
-	if e.Local.IsValid() && !e.Local.IsLoopback() && slices.Contains(e.Welcome.GetCapabilities(), linkv1.NewAddresses) {
+	if e.Local.IsValid() && !e.Local.IsLoopback() {
 		ip = e.Local.Unmap().WithZone("").String()
 		a.link.advertised = net.JoinHostPort(ip, port)
 	}

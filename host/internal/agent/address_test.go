@@ -12,7 +12,6 @@ func TestAdvertisedAddress(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		configured, local, want string
-		oldMaster               bool
 	}{
 		"remote master":   {configured: "127.0.0.1:5051", local: "10.0.0.2", want: "10.0.0.2:5051"},
 		"localhost":       {configured: "localhost:5051", local: "::ffff:10.0.0.2", want: "10.0.0.2:5051"},
@@ -21,7 +20,6 @@ func TestAdvertisedAddress(t *testing.T) {
 		"Unix socket":     {configured: "127.0.0.1:5051", want: "127.0.0.1:5051"},
 		"another address": {configured: "10.1.0.2:5051", local: "10.0.0.2", want: "10.1.0.2:5051"},
 		"a name":          {configured: "agent1:5051", local: "10.0.0.2", want: "agent1:5051"},
-		"old master":      {configured: "127.0.0.1:5051", local: "10.0.0.2", want: "127.0.0.1:5051", oldMaster: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -31,9 +29,6 @@ func TestAdvertisedAddress(t *testing.T) {
 			})
 			e := MasterConnected{Conn: testConn, Epoch: testEpoch, Welcome: &linkv1.Welcome{}}
 			e.Local, _ = netip.ParseAddr(c.local)
-			if !c.oldMaster {
-				e.Welcome.Capabilities = []string{linkv1.NewAddresses}
-			}
 			r.step(e)
 			got := ""
 			for _, effect := range r.did {

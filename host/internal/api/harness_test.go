@@ -259,7 +259,7 @@ func (c *cluster) addAgent(t *testing.T, resources, httpAddress string, tasks ..
 		}
 		capabilities = append(capabilities, data)
 	}
-	c.loop.Post(master.AgentConnected{Conn: conn, Address: "127.0.0.1:1", Hello: &linkv1.Hello{Capabilities: []string{linkv1.Executors}}})
+	c.loop.Post(master.AgentConnected{Conn: conn, Address: "127.0.0.1:1", Hello: &linkv1.Hello{}})
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{Version: "test", Instance: httpAddress}}})
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_Register{Register: &linkv1.Register{
 		AgentInfo: info, Version: "1.12.0", AgentCapabilities: capabilities, Last: true, HttpAddress: httpAddress,

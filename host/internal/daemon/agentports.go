@@ -24,7 +24,7 @@ type agentLink struct{ daemon *agentDaemon }
 
 func (l agentLink) Hello() *linkv1.Hello {
 	s := l.daemon.loop.State()
-	capabilities := []string{linkv1.Executors, linkv1.OrderedGroups, linkv1.ClusterImages}
+	var capabilities []string
 	if runtime.GOOS == "linux" && l.daemon.conf.Launcher != "posix" && s.TaskUser == "" {
 		capabilities = append(capabilities, linkv1.ImageUsers)
 	}

@@ -17,7 +17,7 @@ func (a *agentDaemon) identityToken(ctx context.Context, r containerizer.TokenRe
 		return containerizer.Token{}, ctx.Err()
 	}
 	token, err := a.client.Token(ctx, link.TokenRequest(r))
-	if errors.Is(err, link.ErrTokenRefused) || errors.Is(err, link.ErrNoTokens) {
+	if errors.Is(err, link.ErrTokenRefused) {
 		err = &sdk.Error{Code: sdk.FailedPrecondition, Err: err}
 	}
 	return containerizer.Token{JWT: token.JWT, Renew: token.Renew}, err

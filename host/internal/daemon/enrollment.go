@@ -98,8 +98,8 @@ func (m *masterDaemon) dropAgents(match func(certificate string) bool) (pending 
 	return pending
 }
 
-// publishMasters writes the masters' addresses to a shared document for the agents. Older releases can't open a registry that
-// has documents, so publishMasters does nothing unless the cluster already uses enrollment, which needs documents anyway.
+// publishMasters writes the masters' addresses to a shared document for the agents. It does so only in a cluster that uses
+// enrollment. Other agents keep to the masters in their configuration.
 func (m *masterDaemon) publishMasters(ctx context.Context) {
 	if m.State() == nil || m.documents.Get(join.CAKey).Version+m.documents.Get(join.TokensKey).Version == 0 {
 		return

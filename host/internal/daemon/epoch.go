@@ -139,7 +139,7 @@ func (e *epoch) start() {
 		return
 	}
 	e.daemon.link.Lead(e.number, &linkv1.Welcome{
-		MasterId: e.id, Version: version.Mezzo(), MasterInfo: info, Capabilities: []string{linkv1.NewAddresses},
+		MasterId: e.id, Version: version.Mezzo(), MasterInfo: info,
 		AnonymousClients: e.daemon.conf.Authentication == nil, NoRoot: !e.daemon.conf.RootSubmissions,
 	}, linkHandler{e})
 	e.daemon.plugins.SetLeading(true)

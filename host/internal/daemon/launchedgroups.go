@@ -48,23 +48,18 @@ func (h linkHandler) Witness(agent string, entry document.Change) []document.Cha
 // checkGroups periodically updates each agent's launched/AGENT-ID document until the epoch ends, even if the agent writes nothing.
 func (e *epoch) checkGroups() {
 	for backoff.Sleep(e.ctx, checkInterval) == nil {
-		// A change can take an address block away from an agent. If the agent runs an older release, it may have started
-		// a container in that block at the same moment. So after a change, check again soon.
-		if e.vouchForAll(1) && backoff.Sleep(e.ctx, time.Second) == nil {
-			e.vouchForAll(0)
-		}
+		e.vouchForAll()
 	}
 }
 
-// vouchForAll updates the agents' launched/AGENT-ID documents, and reports whether any needed a change. It skips
-// unreachable agents, because their tasks may return.
-func (e *epoch) vouchForAll(miss int) bool {
+// vouchForAll updates the agents' launched/AGENT-ID documents. It skips unreachable agents, because their tasks may return.
+func (e *epoch) vouchForAll() {
 	s := e.loop.State()
 	found := groupsOnNetwork(s, "")
 	var changes []document.Change
 	for a := range s.Agents() {
 		if !a.Joining() && e.daemon.documents.Get(document.Key{Owner: clusterNetwork, Name: document.AgentEntry(a.ID)}).Version > 0 {
-			changes = append(changes, e.vouch(a.ID, found[a.ID], miss)...)
+			changes = append(changes, e.vouch(a.ID, found[a.ID], 1)...)
 		}
 	}
 	for some := range slices.Chunk(changes, 100) {
@@ -75,7 +70,6 @@ func (e *epoch) vouchForAll(miss int) bool {
 			_, _ = e.daemon.documents.Write(e.ctx, c) // the next check tries again
 		}
 	}
-	return len(changes) > 0
 }
 
 // vouch returns a change that records an agent's current groups in launched/AGENT-ID, or nil if that document is up to

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
@@ -73,8 +72,6 @@ func (a *agentDaemon) builtInPlugins() []plugin.Spec {
 	values := plugin.Values{"init_path": config.Program(filepath.Dir(self), "mezzo-init"), "runtime_dir": a.runtimeDir()}
 	if s.Config = values; runtime.GOOS == "windows" {
 		s.Env = winenv.Names()
-	} else {
-		values["masters"] = strings.Join(a.masters(), ",")
 	}
 	return []plugin.Spec{s}
 }

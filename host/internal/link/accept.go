@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 // Serve accepts connections until Stop. It closes the listener.
@@ -91,9 +92,14 @@ func (s *Server) begin(r *receiver, who identity) error {
 
 // welcome starts serving a connection for messages.
 func (s *Server) welcome(r *receiver, who identity, hello *linkv1.Hello, quiet time.Duration) error {
+	// Refuse before the master hears of the agent. The agent then keeps its tasks, as it does whenever it has no master.
+	if !slices.Contains(hello.GetCapabilities(), linkv1.ClusterImages) {
+		err := version.TooOld("the agent", hello.GetVersion())
+		s.refusals.Do(func() { s.log.Warn("refused an agent", "address", who.address, "reason", err) })
+		return status.Error(codes.Unimplemented, err.Error())
+	}
 	r.patience = patience
 	c := newConn(who.peer)
-	c.omits = slices.Contains(hello.GetCapabilities(), linkv1.OmittedDescriptions)
 	out := &sender{conn: r.conn, next: c.next, fail: c.cancel, quiet: quiet}
 	c.control.wake, c.data.wake, c.feed.wake, c.documents = out.wake, out.wake, out.wake, s.documents
 	out.start()

@@ -2,7 +2,6 @@ package link
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"net"
 	"slices"
 	"testing"
@@ -35,7 +34,7 @@ func greetFrom(s *Server, address net.Addr, data []byte) *receiver {
 	go s.accept(named{far, address})
 	r := newReceiver(near)
 	_, _ = r.take(len(greeting))
-	hello := append([]byte(preface+"\x00"), framesOf(&linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{}}})...)
+	hello := append([]byte(preface+"\x00"), framesOf(&linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{Capabilities: linkv1.AgentCapabilities()}}})...)
 	go (&net.Buffers{hello, data}).WriteTo(near)
 	return r
 }
@@ -117,23 +116,6 @@ func TestUnfinishedMessagesGiveWay(t *testing.T) {
 		time.Sleep(2 * slowMessage)
 		if sendFrom(s, 2, frameOf(linkv1.MaxPart)); m.received.Load() != 2 || m.open.Load() != 5 {
 			t.Errorf("with a full ledger, %d have arrived, and %d connections are open; want one closed", m.received.Load(), m.open.Load())
-		}
-	})
-}
-
-func TestOlderAgentsGetCredit(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		s, m := newSink(t)
-		account := sha256.Sum256([]byte("shop"))
-		r := greetFrom(s, &net.UnixAddr{}, framesOf(&linkv1.ToMaster{Body: &linkv1.ToMaster_CreditRequest{
-			CreditRequest: &linkv1.CreditRequest{Account: account[:], Bytes: 1 << 20},
-		}}))
-		if first, _, err := readFromMaster(r); !slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Credits) {
-			t.Fatalf("got %v and %v, want a Welcome that offers credit", first, err)
-		}
-		if answer, _, err := readFromMaster(r); !bytes.Equal(answer.GetCredit().GetAccount(), account[:]) || m.received.Load() != 0 {
-			t.Errorf("got %v and %v, and the handler got %d messages", answer, err, m.received.Load())
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -270,9 +272,7 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 		s.subscriber, s.written = c.subscriber, make(chan *linkv1.DocumentsWritten, 1)
 		defer c.subscriber.use(nil)
 	}
-	if slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Tokens) {
-		s.tokens = newSlots[*linkv1.TokenAnswer](maxTokenRequests)
-	}
+	s.tokens = newSlots[*linkv1.TokenAnswer](maxTokenRequests)
 	out := &sender{conn: conn, next: s.next, fail: cancel, quiet: heartbeat}
 	s.control.wake, s.data.wake = out.wake, out.wake
 	out.start()
@@ -309,7 +309,7 @@ func (c *Client) LastError() error {
 func (c *Client) greet(r *receiver) (*linkv1.ToAgent, error) {
 	own := c.agent.Hello()
 	c.epoch = max(c.epoch, own.GetEpoch())
-	own.Capabilities = append(own.Capabilities, linkv1.OmittedDescriptions)
+	own.Capabilities = append(own.Capabilities, linkv1.AgentCapabilities()...)
 	// Even a single master has to send frequent heartbeats, because others may join while the connection lasts.
 	hello, err := appendMessage(append([]byte(preface), byte(failoverHeartbeat.Seconds())), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: own}})
 	if err != nil {
@@ -323,7 +323,7 @@ func (c *Client) greet(r *receiver) (*linkv1.ToAgent, error) {
 		err = fmt.Errorf("the master answered Hello with %T", first.Body)
 	}
 	r.patience, r.waitsLonger = failoverPatience, c.hasOneMaster
-	return first, err
+	return first, cmp.Or(err, version.CheckPeer("the master", first.GetWelcome().GetVersion()))
 }
 
 // hasOneMaster reports whether the agent knows of no master that could take over.
@@ -374,7 +374,7 @@ func (c *Client) receive(ctx context.Context, s *connection, r *receiver) error 
 			go c.tunnel(ctx, s.master, open.GetTicket())
 			continue
 		}
-		if answer := msg.GetTokenAnswer(); answer != nil && s.tokens != nil {
+		if answer := msg.GetTokenAnswer(); answer != nil {
 			s.tokens.deliver(answer.GetSlot(), answer)
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 // one ACCEPT could send hundreds of MB ahead of other tenants' messages.
 type lastDescription []byte
 
-// omit removes a launch's description if it's the same as the last one. Use it only for agents with linkv1.OmittedDescriptions.
+// omit removes a launch's description if it's the same as the last one.
 func (last *lastDescription) omit(msg *linkv1.ToAgent) {
 	switch run := msg.FirstLaunch(); {
 	case run == nil:

@@ -137,7 +137,7 @@ func (c meteredConn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// connect runs the agent, which subscribes to the given owners' documents. With no owners, it never subscribes, like an older agent.
+// connect runs the agent, which subscribes to the given owners' documents. With no owners, it never subscribes.
 func (b *borrower) connect(t *testing.T, l *library, owners ...string) *borrower {
 	t.Helper()
 	b.client = link.NewClient([]string{l.address}, func(ctx context.Context, master string) (net.Conn, error) {

@@ -109,7 +109,7 @@ func TestBadFramesEndTheConnection(t *testing.T) {
 		b, _ := appendMessage(nil, m)
 		return string(b)
 	}
-	hello := frame(&linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{}}})
+	hello := frame(&linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{Capabilities: linkv1.AgentCapabilities()}}})
 	for sent, want := range map[string]string{
 		frame(&linkv1.ToMaster{}):      "must be Hello",
 		"\x00\x10\x00\x00":             "the limit is 16384",

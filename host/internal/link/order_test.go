@@ -164,18 +164,3 @@ func TestDescriptionOfRemovedFrameworkIsDropped(t *testing.T) {
 		}
 	})
 }
-
-// Agents of earlier releases need the description in every launch.
-func TestOlderAgentsGetEveryDescription(t *testing.T) {
-	t.Parallel()
-	runStalled(t, "stalled", func(t *testing.T, s *Server, c *conn) {
-		for range 2 {
-			s.Send(c.id, &linkv1.ToAgent{Body: &linkv1.ToAgent_RunTask{RunTask: &linkv1.RunTask{FrameworkInfo: []byte("same")}}})
-		}
-		for n := range 2 {
-			if got, _ := c.next(); got.(*linkv1.ToAgent).GetRunTask().GetFrameworkInfo() == nil {
-				t.Errorf("launch %d has no description", n)
-			}
-		}
-	})
-}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,7 +26,7 @@ import (
 type Handler interface {
 	// Connected reports a new agent. principal is its authenticated name, or empty.
 	Connected(conn, principal, address string, hello *linkv1.Hello)
-	// Queue reports any message other than Hello, CreditRequest and those about documents and tokens. It returns how much memory the
+	// Queue reports any message other than Hello and those about documents and tokens. It returns how much memory the
 	// message takes until the handler is done with it.
 	Queue(conn string, msg *linkv1.ToMaster) (bytes int)
 	// Settle waits until the handler is done with the messages that it has received so far. Agents that send much wait for it.
@@ -47,6 +46,7 @@ type Server struct {
 	handshake Handshake
 	peers     peers
 	log       *slog.Logger
+	refusals  rate.Sometimes  // limits the log lines about agents that are too old
 	documents *publisher      // nil without Publish
 	stopped   context.Context //nolint:containedctx // ends with the server
 	stop      context.CancelFunc
@@ -76,8 +76,7 @@ type conn struct {
 	cancel        context.CancelCauseFunc
 	// unsettled is the size of the messages since the last call to Settle. Only the reading goroutine uses it.
 	unsettled int
-	// omits is set if the agent has linkv1.OmittedDescriptions. Only next uses described.
-	omits     bool
+	// described is used only by next.
 	described lastDescription
 
 	documents *publisher // nil without Publish
@@ -111,6 +110,7 @@ var errClosedByMaster = errors.New("connection closed by the master")
 // have most connections; see linkv1.Peer.
 func NewServer(handshake Handshake, most int, log *slog.Logger) *Server {
 	s := &Server{handshake: handshake, log: log, peers: peers{most: most, log: log, open: map[string]*peer{}}}
+	s.refusals.Interval = time.Minute
 	s.stopped, s.stop = context.WithCancel(context.Background())
 	return s
 }
@@ -219,7 +219,7 @@ func (s *Server) sendToExecutor(c *conn, msg *linkv1.ToAgent, bytes int) {
 // isReaction reports whether an agent can make the master send any number of such messages.
 func isReaction(m *linkv1.ToAgent) bool {
 	switch body := m.Body.(type) {
-	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused, *linkv1.ToAgent_Credit,
+	case *linkv1.ToAgent_AcknowledgeOperation, *linkv1.ToAgent_ShutdownFramework, *linkv1.ToAgent_Registered, *linkv1.ToAgent_Refused,
 		*linkv1.ToAgent_DocumentsWritten, *linkv1.ToAgent_TokenAnswer:
 		return true
 	case *linkv1.ToAgent_KillTask:
@@ -261,7 +261,7 @@ func (c *conn) next() (proto.Message, error) {
 		c.dequeued(msg)
 		if err != nil {
 			c.described = nil // an idle connection must not keep it in memory
-		} else if c.omits {
+		} else {
 			c.described.omit(msg)
 		}
 		if u := msg.GetUpdateFramework(); u == nil || u.FrameworkInfo != nil { // see dropDescription
@@ -313,15 +313,11 @@ func (s *Server) open(c *conn) (*term, error) {
 	}
 	s.term.conns[c.id] = c
 	w := &linkv1.Welcome{
-		MasterId: s.term.welcome.MasterId, Version: s.term.welcome.Version, Capabilities: s.term.welcome.Capabilities,
+		MasterId: s.term.welcome.MasterId, Version: s.term.welcome.Version, Capabilities: []string{linkv1.NewAddresses, linkv1.Tokens},
 		MasterInfo: s.term.welcome.MasterInfo, Connection: c.id, AnonymousClients: s.term.welcome.AnonymousClients, NoRoot: s.term.welcome.NoRoot,
 	}
-	w.Capabilities = append(slices.Clone(w.Capabilities), linkv1.Credits)
 	if s.documents != nil {
 		w.Capabilities = append(w.Capabilities, linkv1.Documents)
-	}
-	if _, signs := s.term.handler.(TokenHandler); signs {
-		w.Capabilities = append(w.Capabilities, linkv1.Tokens)
 	}
 	c.control.push(&linkv1.ToAgent{Epoch: s.term.epoch, Body: &linkv1.ToAgent_Welcome{Welcome: w}}, 0, maxQueuedBytes)
 	return s.term, nil
@@ -351,10 +347,6 @@ func (c *conn) receive(s *Server, h Handler, r *receiver) bool {
 	msg := &linkv1.ToMaster{}
 	if decodeChecked(data, msg) != nil {
 		return false
-	}
-	if request := msg.GetCreditRequest(); request != nil {
-		s.Send(c.id, &linkv1.ToAgent{Body: &linkv1.ToAgent_Credit{Credit: &linkv1.Credit{Account: request.GetAccount()}}})
-		return true
 	}
 	switch msg.Body.(type) {
 	case *linkv1.ToMaster_ReadDocuments, *linkv1.ToMaster_WriteDocuments, *linkv1.ToMaster_Revisions:

@@ -20,13 +20,9 @@ const (
 	tokenRate, tokenBurst = 100, 1000
 )
 
-// If Client.Token returns one of these errors, retrying won't help. After any other error, the caller should try again.
-var (
-	// ErrTokenRefused means that the policies deny the audience, or that the master doesn't list the task as running on this agent.
-	ErrTokenRefused = errors.New("the master refused the identity token")
-	// ErrNoTokens means that the leader runs a release that can't sign identity tokens.
-	ErrNoTokens = errors.New("the master is too old to sign identity tokens: upgrade the masters")
-)
+// ErrTokenRefused means that the policies deny the audience, or that the master doesn't list the task as running on this agent.
+// Retrying won't help. After any other error of Client.Token, the caller should try again.
+var ErrTokenRefused = errors.New("the master refused the identity token")
 
 // TokenRequest says who needs an identity token, and for which audience.
 type TokenRequest struct {
@@ -59,8 +55,6 @@ func (c *Client) Token(ctx context.Context, r TokenRequest) (Token, error) {
 		return Token{}, fmt.Errorf("%w: the audience or the IDs are too long", ErrTokenRefused)
 	case s == nil:
 		return Token{}, replica.ErrNoLeader
-	case s.tokens == nil:
-		return Token{}, ErrNoTokens
 	}
 	asked := time.Now()
 	answer, err := s.tokens.ask(ctx, s.over, nil, func(slot uint32) {

@@ -61,10 +61,6 @@ func connectAsker(t *testing.T, l *library, id string) (client *link.Client, con
 func TestTokens(t *testing.T) {
 	t.Parallel()
 	l := newLibrary(t, false)
-	client, _ := connectAsker(t, l, "early")
-	if _, err := client.Token(t.Context(), link.TokenRequest{}); !errors.Is(err, link.ErrNoTokens) {
-		t.Errorf("a master without tokens: %v", err)
-	}
 	l.server.Lead(2, &linkv1.Welcome{}, signingMaster{l})
 	client, conn := connectAsker(t, l, "a")
 	var asking sync.WaitGroup

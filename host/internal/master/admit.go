@@ -95,8 +95,7 @@ func (m *Master) describeAgent(a Agent, r *registration) *Agent {
 		Encoded: r.encoded, Hostname: r.info.GetHostname(), Port: r.info.GetPort(), HTTPAddress: r.http,
 		Version: r.version, Instance: r.instance, Principal: r.principal, Capabilities: r.caps, Attributes: r.attributes,
 		Region: fault.GetRegion().GetName(), Zone: fault.GetZone().GetName(), TaskUser: r.taskUser, peer: r.peer,
-		offerParts: offerParts(a.ID, r), runsExecutors: r.from.runsExecutors, imageUsers: r.from.imageUsers, size: r.described,
-		ordersGroups: r.from.ordersGroups, clusterImages: r.from.clusterImages,
+		offerParts: offerParts(a.ID, r), imageUsers: r.from.imageUsers, size: r.described,
 	}
 	a.reported, a.totals, a.Providers, a.providersSize = r.resources, r.totals, nil, 0
 	a.refusal = r.refusal

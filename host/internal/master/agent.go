@@ -75,13 +75,10 @@ type AgentDescription struct {
 	// tasks run as the user they name.
 	TaskUser string
 
-	peer          string       // the agents with which it shares limits; see linkv1.Peer
-	size          int          // its descriptionSize
-	offerParts    *mesos.Offer // the fields that all of the agent's offers share
-	runsExecutors bool         // see linkv1.Executors
-	ordersGroups  bool         // see linkv1.OrderedGroups
-	imageUsers    bool         // see linkv1.ImageUsers
-	clusterImages bool         // see linkv1.ClusterImages
+	peer       string       // the agents with which it shares limits; see linkv1.Peer
+	size       int          // its descriptionSize
+	offerParts *mesos.Offer // the fields that all of the agent's offers share
+	imageUsers bool         // see linkv1.ImageUsers
 }
 
 // Use is one framework's share of an agent.

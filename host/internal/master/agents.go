@@ -29,10 +29,7 @@ func (AgentConnected) subject(*Master) subject { return subject{} }
 func (ev AgentConnected) handle(m *Master) {
 	m.conns[ev.Conn] = &conn{
 		id: ev.Conn, principal: ev.Principal, peer: linkv1.Peer(ev.Principal, ev.Address), instance: ev.Hello.GetInstance(),
-		runsExecutors: slices.Contains(ev.Hello.GetCapabilities(), linkv1.Executors),
-		ordersGroups:  slices.Contains(ev.Hello.GetCapabilities(), linkv1.OrderedGroups),
-		imageUsers:    slices.Contains(ev.Hello.GetCapabilities(), linkv1.ImageUsers),
-		clusterImages: slices.Contains(ev.Hello.GetCapabilities(), linkv1.ClusterImages),
+		imageUsers: slices.Contains(ev.Hello.GetCapabilities(), linkv1.ImageUsers),
 	}
 }
 

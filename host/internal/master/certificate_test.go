@@ -14,7 +14,7 @@ func (r *rig) connectAs(certificate, instance string) ConnID {
 	r.t.Helper()
 	c := r.connect(instance)
 	r.step(AgentGone{Conn: c})
-	r.step(AgentConnected{Conn: c, Principal: certificate, Hello: &linkv1.Hello{Instance: instance, Capabilities: []string{linkv1.Executors}}})
+	r.step(AgentConnected{Conn: c, Principal: certificate, Hello: &linkv1.Hello{Instance: instance}})
 	return c
 }
 

@@ -3,7 +3,6 @@ package master
 import (
 	"errors"
 	"iter"
-	"slices"
 
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
@@ -216,9 +215,6 @@ const maxReserved = 64 << 10
 // unallocated. principal may be empty. Disks in the same roles as the result count toward the principal, so that a tenant doesn't get one share for
 // disks and another for volumes.
 func (m *Master) checkRoomFor(a *Agent, principal string, c conversion.Conversion) error {
-	if !slices.Contains(a.Capabilities, mesos.AgentInfo_Capability_AGENT_OPERATION_FEEDBACK) {
-		return mesosErrorf("Agent %s does not support operations: upgrade it", a.ID)
-	}
 	rest, err := a.Total.Sub(c.From)
 	if err != nil {
 		return err

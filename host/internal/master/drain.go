@@ -3,7 +3,6 @@ package master
 import (
 	"cmp"
 	"log/slog"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -34,14 +33,11 @@ func (ev DrainAgent) handle(m *Master) {
 		if old.Draining() {
 			drain.Started = old.Drain.Started
 		}
-		switch a := m.agents.get(ev.Agent); {
-		case a != nil && !slices.Contains(a.Capabilities, mesos.AgentInfo_Capability_AGENT_DRAINING):
-			m.reply(ev.Reply, ReplyInvalid, "Agent lacks the capability AGENT_DRAINING; upgrade it first")
-		case a != nil && a.Maintenance != nil:
+		if a := m.agents.get(ev.Agent); a != nil && a.Maintenance != nil {
 			m.reply(ev.Reply, ReplyInvalid, "Agent is part of a maintenance schedule; take its machine down, or cancel the maintenance first")
-		default:
-			m.deactivate(ev.Agent, registry.Deactivation{Drain: drain}, ev.Reply, "draining agent")
+			return
 		}
+		m.deactivate(ev.Agent, registry.Deactivation{Drain: drain}, ev.Reply, "draining agent")
 	})
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -61,20 +60,6 @@ func TestLargeGroups(t *testing.T) {
 	r.call(id, stream, acceptingOps([]string{r.mustOffer(id, "*", agent, "cpus:1;mem:32;disk:100")}, ops...))
 	if used := r.m.State().Agent(agent).Used(); used.Amount("cpus").Float() != 0.5 {
 		t.Errorf("%s are used; statuses: %v", used, r.statuses(stream))
-	}
-}
-
-func TestExecutorsNeedTheAgentsCapability(t *testing.T) {
-	t.Parallel()
-	r := newRig(t)
-	r.step(AgentConnected{Conn: "old", Hello: &linkv1.Hello{Instance: "i"}})
-	r.say("old", registering(agentInfo("", "h"), nil))
-	agent := r.registered("old")
-	stream, id := r.subscribe(framework("x"))
-	offer := r.mustOffer(id, "*", agent, "cpus:1;mem:256;disk:100")
-	r.call(id, stream, acceptingOps([]string{offer}, grouping("e", command("a", agent, "cpus:0.1"))))
-	if s := r.lastStatus(stream); s.GetState() != mesos.TaskState_TASK_ERROR || !strings.Contains(s.GetMessage(), "is too old") {
-		t.Errorf("the status is %v", s)
 	}
 }
 

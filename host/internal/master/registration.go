@@ -18,12 +18,11 @@ import (
 
 // conn is an agent's connection.
 type conn struct {
-	id        ConnID
-	principal string
-	peer      string // the agents with which this one shares limits; see linkv1.Peer
-	instance  string
-	// These are set if the agent has the capabilities linkv1.Executors, linkv1.OrderedGroups, linkv1.ImageUsers and linkv1.ClusterImages.
-	runsExecutors, ordersGroups, imageUsers, clusterImages bool
+	id         ConnID
+	principal  string
+	peer       string // the agents with which this one shares limits; see linkv1.Peer
+	instance   string
+	imageUsers bool // see linkv1.ImageUsers
 	// agent is the id of the agent on the other end, or empty until it has registered.
 	agent string
 	// pending collects the chunks of an incomplete registration.

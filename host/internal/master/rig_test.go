@@ -251,7 +251,7 @@ func (r *rig) connect(instance string) ConnID {
 	r.t.Helper()
 	r.connSeq++
 	c := ConnID(fmt.Sprintf("conn-%d", r.connSeq))
-	r.step(AgentConnected{Conn: c, Hello: &linkv1.Hello{Instance: instance, Capabilities: []string{linkv1.Executors}}})
+	r.step(AgentConnected{Conn: c, Hello: &linkv1.Hello{Instance: instance}})
 	return c
 }
 

@@ -13,7 +13,7 @@ import (
 // An agent without the ImageUsers capability would run the task as root on the machine, so the master must reject the task.
 func TestUserNamespaceNeedsTheAgentsCapability(t *testing.T) {
 	t.Parallel()
-	for capability, launched := range map[string]bool{linkv1.Executors: false, linkv1.ImageUsers: true} {
+	for capability, launched := range map[string]bool{linkv1.ClusterImages: false, linkv1.ImageUsers: true} {
 		r := newRig(t)
 		r.step(AgentConnected{Conn: "c", Hello: &linkv1.Hello{Instance: "i", Capabilities: []string{capability}}})
 		r.say("c", registering(agentInfo("", "h"), nil))
@@ -28,28 +28,6 @@ func TestUserNamespaceNeedsTheAgentsCapability(t *testing.T) {
 			t.Fatalf("with %s, the agent uses %q; statuses: %v", capability, used, r.statuses(stream))
 		}
 		if !launched && !strings.Contains(r.lastStatus(stream).GetMessage(), "can't give it a user namespace") {
-			t.Errorf("the status is %v", r.lastStatus(stream))
-		}
-	}
-}
-
-// An agent without the ClusterImages capability would fail to pull the image with a DNS error, so the master must reject the task.
-func TestClusterImageNeedsTheAgentsCapability(t *testing.T) {
-	t.Parallel()
-	for capability, launched := range map[string]bool{linkv1.Executors: false, linkv1.ClusterImages: true} {
-		r := newRig(t)
-		r.step(AgentConnected{Conn: "c", Hello: &linkv1.Hello{Instance: "i", Capabilities: []string{capability}}})
-		r.say("c", registering(agentInfo("", "h"), nil))
-		agent := r.registered("c")
-		stream, id := r.subscribe(framework("x"))
-		task := command("t", agent, "cpus:0.1")
-		image := &mesos.Image{Type: mesos.Image_DOCKER.Enum(), Docker: &mesos.Image_Docker{Name: new("images.mezzo/web/app")}}
-		task.Container = &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), Mesos: &mesos.ContainerInfo_MesosInfo{Image: image}}
-		r.call(id, stream, accepting([]string{r.mustOffer(id, "*", agent, "cpus:1")}, task))
-		if used := r.m.State().Agent(agent).Used(); used.IsEmpty() == launched {
-			t.Fatalf("with %s, the agent uses %q; statuses: %v", capability, used, r.statuses(stream))
-		}
-		if !launched && !strings.Contains(r.lastStatus(stream).GetMessage(), "too old to pull images from images.mezzo") {
 			t.Errorf("the status is %v", r.lastStatus(stream))
 		}
 	}

@@ -98,9 +98,6 @@ func allTogether(needs []resource.Resources) (resource.Resources, error) {
 }
 
 func (x *acceptance) checkExecutorParts(e *mesos.ExecutorInfo) error {
-	if !x.agent.runsExecutors {
-		return mesosErrorf("Agent %s is too old to run custom executors and task groups: upgrade it", x.agent.ID)
-	}
 	if err := validateID(e.GetExecutorId().GetValue()); err != nil {
 		return err
 	}
@@ -238,8 +235,6 @@ func (x *acceptance) checkGroupExecutor(e *mesos.ExecutorInfo) error {
 		return mesosErrorf("Executor uses less CPUs (or none) than the minimum required (0.01)")
 	case own.Amount("mem") < minMem:
 		return mesosErrorf("Executor uses less memory (or none) than the minimum required (32MB)")
-	case isOrdered(e) && !x.agent.ordersGroups:
-		return mesosErrorf("Agent %s is too old to run init steps and sidecars: upgrade it", x.agent.ID)
 	case own.Amount("disk") == 0 && !isOrdered(e):
 		return mesosErrorf("Executor uses no disk")
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/task/runas"
-	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -70,18 +69,10 @@ func (x *acceptance) checkAnyTask(info *mesos.TaskInfo, grouped bool) error {
 	if agent := info.GetAgentId().GetValue(); agent != x.agent.ID {
 		return mesosErrorf("Task uses invalid agent %s while agent %s is expected", agent, x.agent.ID)
 	}
-	if err := cmp.Or(checkTaskParts(info), x.checkUser(info), x.checkImage(info), checkUnmarked(info)); err != nil {
+	if err := cmp.Or(checkTaskParts(info), x.checkUser(info), checkUnmarked(info)); err != nil {
 		return err
 	}
 	return x.checkLimits(info, grouped)
-}
-
-// checkImage refuses an image that the job schedulers keep, if the agent would look for it in DNS.
-func (x *acceptance) checkImage(info *mesos.TaskInfo) error {
-	if x.agent.clusterImages || !clusterimage.Is(info.GetContainer().GetMesos().GetImage().GetDocker().GetName()) {
-		return nil
-	}
-	return fmt.Errorf("agent %s is too old to pull images from %s: upgrade it", x.agent.ID, clusterimage.Host)
 }
 
 // maxUser limits the name of a task's or an executor's user, in bytes. The agent keeps a copy for each of them, and a name that

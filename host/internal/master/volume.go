@@ -5,7 +5,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	"github.com/mezzo-cluster/mezzo/sdk/allocator"
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -50,8 +49,6 @@ func (a *Agent) checkVolumes(c conversion.Conversion) error {
 	switch {
 	case old.IsEmpty() && made.IsEmpty():
 		return nil
-	case !slices.Contains(a.Capabilities, mesos.AgentInfo_Capability_RESIZE_VOLUME):
-		return mesosErrorf("Agent %s does not support persistent volumes: upgrade it", a.ID)
 	case !a.reported.Contains(old):
 		return mesosErrorf("Persistent volumes not found")
 	case !slices.Equal(creators(old), creators(a.reported.Intersect(old))): // policies have decided about those in the call

@@ -116,9 +116,6 @@ func (c Client) call(ctx context.Context, req leader.Request, answer any) error 
 		return err
 	}
 	body, err := leader.Read(resp)
-	if leader.IsStatus(err, http.StatusNotFound) {
-		return fmt.Errorf("the leading master has no shared documents, so upgrade the masters first: %w", err)
-	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,5 @@
 package jobproto
 
 // DockerArgumentsLabel makes a MESOS container follow Docker's rules if it's "true": the task's arguments replace all of
-// CMD, and its program replaces ENTRYPOINT. Agents of release 0.2.0 ignore a DOCKER container's credentials, so a task
-// with a pull secret uses a MESOS container with this label instead.
+// CMD, and its program replaces ENTRYPOINT. The job scheduler sets it on a task with a pull secret.
 const DockerArgumentsLabel = "mezzo.docker_arguments"

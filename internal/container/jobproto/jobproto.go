@@ -1,10 +1,9 @@
 // Package jobproto defines how the job scheduler asks an agent for service discovery. Mesos's API has no fields for
 // that. So the scheduler sends a task's resolver in an environment variable, and sends new file contents as a session's
-// command. These two formats must never change, because policies see them and the daemons of 0.1.0 use them.
+// command. These two formats must never change, because policies see them.
 //
 // If a runtime has isolator.CanDiscover, the agent turns the variable into LaunchRequest.Resolver, and the session into
-// a call of ReplaceFiles. Other runtimes get both unchanged, because the isolator-linux of 0.1.0 parses them itself.
-// The current isolator-linux also parses them when it runs under an agent of 0.1.0.
+// a call of ReplaceFiles. Other runtimes get both unchanged.
 //
 // The package imports only initproto and the SDK's contracts.
 package jobproto

@@ -2,7 +2,7 @@
 package pullonly
 
 const (
-	// Label, with the value "true", makes a task finish as soon as the agent has its image. Agents of release 0.2.0 ignore it.
+	// Label, with the value "true", makes a task finish as soon as the agent has its image.
 	Label = "mezzo.pull_only"
 	// Failed precedes the cause in the last status of such a task, if the agent couldn't get the image.
 	Failed = "pull only: "

@@ -6,7 +6,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// Option is an EDNS option of this protocol. Options are covered by the signature. Schedulers and resolvers of 0.1.0 ignore them.
+// Option is an EDNS option of this protocol. Options are covered by the signature.
 type Option uint16
 
 // The options. Their codes are from the range for local use.

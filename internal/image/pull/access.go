@@ -104,13 +104,8 @@ func (p *puller) hold(digest string) bool {
 }
 
 // holdStaging keeps the store from removing the pull's staging folder, even if the agent dies first.
-func (p *puller) holdStaging() (err error) {
-	var lock *os.File
-	if p.job.Staging == "" { // the agent is from an earlier release
-		p.job.Staging, lock, err = image.NewStaging(p.job.Folder)
-	} else {
-		lock, err = image.Lock(p.job.Staging, false)
-	}
+func (p *puller) holdStaging() error {
+	lock, err := image.Lock(p.job.Staging, false)
 	if err != nil {
 		return err
 	}

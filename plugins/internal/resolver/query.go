@@ -188,7 +188,7 @@ func (c *container) schedulers(l lookup, query *dns.Msg) (all []attempt) {
 }
 
 // askScheduler returns a scheduler's reply, or nil. If the reply is truncated, it first retries over TCP, because some networks drop
-// UDP fragments. But a firewall may block TCP, and 0.1.0 schedulers serve only UDP, so it then tries UDP with a larger size limit.
+// UDP fragments. But a firewall may block TCP, so it then tries UDP with a larger size limit.
 func (c *container) askScheduler(ctx context.Context, server netip.AddrPort, l lookup) *dns.Msg {
 	over := func(protocol string, size uint16) attempt {
 		return func(ctx context.Context) *dns.Msg { return c.askSigned(ctx, protocol, size, server, l) }
@@ -257,7 +257,6 @@ func (c *container) exchange(ctx context.Context, from *os.File, protocol string
 	}
 	defer conn.Close() //nolint:errcheck // the reply has come, or won't
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	// dns.Client's buffer would be too small, because 0.1.0 schedulers don't count their signature toward the reply's size limit.
 	server := &dns.Conn{Conn: conn, TsigProvider: key, UDPSize: taskdns.MaxDatagram}
 	if options := query.IsEdns0(); options != nil {
 		server.UDPSize = max(server.UDPSize, options.UDPSize())

@@ -14,9 +14,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
 )
 
-// oldScheduler starts a fake 0.1.0 scheduler that answers with the given number of records. It serves only UDP, and its
-// signature can push a reply over the size limit.
-func oldScheduler(t *testing.T, records int) netip.AddrPort {
+// udpScheduler starts a scheduler that answers with the given number of records. It serves only UDP, as if behind a firewall.
+func udpScheduler(t *testing.T, records int) netip.AddrPort {
 	packets, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +39,7 @@ func oldScheduler(t *testing.T, records int) netip.AddrPort {
 func TestSchedulerWithoutTCP(t *testing.T) {
 	t.Parallel()
 	for records, whole := range map[int]bool{1: true, 74: true, 200: true, 500: false} {
-		c := &container{Record: Record{Zone: Zone{Domain: "team.mezzo", Key: "KEY", Servers: []netip.AddrPort{oldScheduler(t, records)}}}}
+		c := &container{Record: Record{Zone: Zone{Domain: "team.mezzo", Key: "KEY", Servers: []netip.AddrPort{udpScheduler(t, records)}}}}
 		m := c.schedulers(lookup{name: "web.team.mezzo.", kind: dns.TypeA}, new(dns.Msg).SetQuestion("web.", dns.TypeA))[0](t.Context())
 		if m == nil || m.Truncated == whole || len(m.Answer) < min(records, 400) {
 			t.Errorf("%d records: got %.200v", records, m)

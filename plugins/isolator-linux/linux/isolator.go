@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
@@ -24,11 +23,11 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
-// Config is the plugin's configuration. When the agent loads this plugin automatically, the agent sets every field.
+// Config is the plugin's configuration. When the agent loads this plugin automatically, the agent sets the paths.
 type Config struct {
 	InitPath   string `config:"init_path" doc:"The path of mezzo-init. By default, it's next to the plugin."`
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files and control sockets. By default, that's the plugin's data folder."`
-	Masters    string `config:"masters" doc:"The agent's masters, separated by commas. Tasks can ask job schedulers on their machines for names, even from a network without a route there."`
+	Masters    string `config:"masters" doc:"Has no effect. The agents of 0.3.0 set it."`
 }
 
 // Abilities lists what an Isolator can do.
@@ -42,10 +41,8 @@ var Abilities = append([]isolator.Ability{
 type Isolator struct {
 	*initclient.Runtime
 	*image.Service
-	system *system
-	names  *resolver.Service
-	// masters lists the agent's masters. It's needed to set up a resolver when the launch comes from a 0.1.0 agent.
-	masters  []string
+	system   *system
+	names    *resolver.Service
 	programs string // the folder of mezzo-init and mezzo-sshd
 }
 
@@ -76,7 +73,7 @@ func New(_ context.Context, host sdk.Host, c Config) (*Isolator, error) {
 	names := &resolver.Service{Folder: filepath.Join(host.DataDir, "dns"), Log: host.Logger}
 	return &Isolator{
 		Runtime: s.runtime, Service: image.NewService(boot, image.Run, host.Logger), system: s, names: names,
-		masters: strings.Split(c.Masters, ","), programs: filepath.Dir(initPath),
+		programs: filepath.Dir(initPath),
 	}, initclient.Final(err)
 }
 

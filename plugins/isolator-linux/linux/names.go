@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -27,11 +26,6 @@ func (i *Isolator) UpdateDocuments(ctx context.Context, u document.Update) error
 
 // launchWithNames creates a container. If the container's scheduler asked for it, the container also gets a resolver for job names.
 func (i *Isolator) launchWithNames(ctx context.Context, r isolator.LaunchRequest) (int, error) {
-	if r.Resolver == nil && r.Command != nil { // a 0.1.0 agent leaves the resolver's settings in the command's environment
-		command := *r.Command
-		command.Env, r.Resolver = jobproto.TakeResolver(command.Env, r.Spec.Image, i.masters, false)
-		r.Command = &command
-	}
 	record, err := i.names.Prepare(&r)
 	if err != nil {
 		return 0, sdk.Errorf(sdk.FailedPrecondition, "write the container's resolv.conf: %w", err)

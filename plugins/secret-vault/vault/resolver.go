@@ -49,7 +49,7 @@ func (r *Resolver) Resolve(ctx context.Context, request secret.ResolveRequest) (
 		return nil, sdk.Errorf(sdk.InvalidArgument, `the name must be a path below %s/, such as "web/db", without "..", "//" or any of \ %% ? # ;`, r.config.Mount)
 	}
 	if request.Token == "" {
-		return nil, sdk.Errorf(sdk.NotFound, "only tasks can read from Vault, because other containers have no identity; the agent must be 0.2.0 or later")
+		return nil, sdk.Errorf(sdk.NotFound, "only tasks can read from Vault, because other containers have no identity")
 	}
 	s := &session{Resolver: r, client: r.client.WithNamespace(r.config.Namespace), identity: request.Token}
 	if err := s.signIn(ctx); err != nil {

@@ -19,9 +19,6 @@ import (
 // Release is the commit of the latest release.
 const Release = "420ba1780"
 
-// Releases returns the commits whose programs and APIs today's code has to stay compatible with, oldest first.
-func Releases() []string { return []string{"c17f77ff", "32c06437", "58a4a171", Release} }
-
 // Recording reports whether tests should write their data instead of checking it.
 func Recording() bool { return os.Getenv("MEZZO_RECORD") != "" }
 

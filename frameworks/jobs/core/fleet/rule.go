@@ -46,7 +46,7 @@ func (fl *Fleet) RulesOf(s *job.Spec) []Rule {
 	return rules
 }
 
-// addressRules keeps a task on the agents that have the addresses of its ports.
+// addressRules keeps a task on the agents that have the addresses of its ports. An agent of 0.3.0 would ignore them, and lists none.
 func (fl *Fleet) addressRules(ports []job.Port) (rules []Rule) {
 	seen := map[string]bool{}
 	for _, p := range ports {

@@ -49,7 +49,7 @@ type Stored struct {
 // Failure describes why an agent couldn't rename, delete or list volumes.
 type Failure struct {
 	Message string
-	// Final is set if retrying won't help: a plugin lacks the call, or the policies deny the call.
+	// Final is set if retrying won't help: the agent or its plugin is too old, or the policies deny the call.
 	Final bool
 }
 

@@ -46,7 +46,7 @@ type AgentRevisions struct {
 	Hostname string `json:"hostname"`
 	Port     int32  `json:"port"`
 	Version  string `json:"version"`
-	// Revisions is nil if the agent hasn't reported any. Agents of release 0.1.0 never do.
+	// Revisions is nil if the agent hasn't reported any.
 	Revisions *replica.Revisions `json:"revisions,omitempty"`
 }
 

@@ -50,9 +50,7 @@ func withCaller(api http.Handler, ask Ask, log *slog.Logger) http.Handler {
 		if c.Request != "" {
 			ctx = auth.WithSecond(ctx, inTurn(secondOpinion(ask, c.Request), turns, c.Who))
 		}
-		if c.Record != "" {
-			ctx = audit.WithReporter(ctx, reporter(ask, c.Record, log))
-		}
+		ctx = audit.WithReporter(ctx, reporter(ask, c.Record, log))
 		r = r.WithContext(ctx)
 		r.RemoteAddr, r.Body = c.Address, liveBody{r.Body, ctx}
 		api.ServeHTTP(w, r)

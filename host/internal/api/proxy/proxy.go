@@ -48,7 +48,7 @@ type caller struct {
 	Address string         `json:"address"`
 	// Request is a random name for questions about the request. It's empty if the master has no authorizer.
 	Request string `json:"request"`
-	// Record is a random name for reporting the request's audit record. It's empty if the master runs release 0.1.0.
+	// Record is a random name for reporting the request's audit record.
 	Record string `json:"record"`
 }
 

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// reportsHeader is set in the responses of agents that report their audit records. Agents of release 0.1.0 don't.
+	// reportsHeader is set in the responses of agents, because the masters of 0.3.0 look for it.
 	reportsHeader = "Mezzo-Reports"
 	// reportTime is how long an agent may take to report an audit record. The master waits this long even after the
 	// client disconnects, so that a client can't escape auditing by hanging up.
@@ -57,8 +57,6 @@ type pendingRecord struct {
 	// name is a random key for the record. Only the agent that serves the request is told the key.
 	name  string
 	agent audit.Daemon
-	// posted is true for a POST or PUT request, which may change something.
-	posted bool
 
 	mu sync.Mutex
 	// entry holds what the master knows without the agent's report.
@@ -68,10 +66,7 @@ type pendingRecord struct {
 }
 
 func (p *Proxy) expectRecord(who auth.Principal, agent string, r *http.Request) *pendingRecord {
-	pending := &pendingRecord{
-		name: rand.Text(), agent: audit.Daemon{Kind: audit.Agent, Name: agent}, entry: audit.OfRequest(r),
-		posted: r.Method == http.MethodPost || r.Method == http.MethodPut,
-	}
+	pending := &pendingRecord{name: rand.Text(), agent: audit.Daemon{Kind: audit.Agent, Name: agent}, entry: audit.OfRequest(r)}
 	pending.entry.Principal.Name = who.String()
 	p.records.Store(pending.name, pending)
 	return pending
@@ -107,10 +102,8 @@ func (p *Proxy) settle(pending *pendingRecord, resp *http.Response) {
 	case resp == nil:
 	case resp.StatusCode == http.StatusForbidden:
 		e.Denied = cmp.Or(e.Denied, "refused by the agent")
-	case resp.Header.Get(reportsHeader) != "":
+	default:
 		changes = changes && resp.StatusCode < http.StatusBadRequest // an error here means the request failed before authorization
-	case !p.config.Control.Enabled(): // without an authorizer, the master can't tell what a POST does, so treat it as a change
-		changes = pending.posted && resp.StatusCode < http.StatusBadRequest
 	}
 	if changes || e.Denied != "" {
 		p.config.Audit.Keep(pending.agent, e)

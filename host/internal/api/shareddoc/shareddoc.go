@@ -233,8 +233,6 @@ func storeError(err error) error {
 		return endpoint.NotLeading()
 	case errors.Is(err, document.ErrConflict):
 		return endpoint.Errorf(http.StatusPreconditionFailed, "%v", err)
-	case errors.Is(err, raftstore.ErrOldMembers):
-		return endpoint.Errorf(http.StatusConflict, "%v", err)
 	case errors.Is(err, registry.ErrFull):
 		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "%v", err)
 	}

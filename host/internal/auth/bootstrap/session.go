@@ -33,7 +33,7 @@ const (
 	maxAnswer = 1 << 20
 )
 
-var errNoEnrollment = errors.New("the master doesn't enroll machines: it needs release 0.2.0 or later, a tls block and join_key_file")
+var errNoEnrollment = errors.New("the master doesn't enroll machines: it needs a tls block and join_key_file")
 
 // ErrUnreachable means that a connection to a master couldn't be established.
 var ErrUnreachable = errors.New("it's unreachable")

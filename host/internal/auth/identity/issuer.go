@@ -65,8 +65,8 @@ func New(c Config) *Issuer {
 // name returns the "iss" claim. It's empty if there are no keys and Settings.Issuer isn't set.
 func (i *Issuer) name(r keyring) string { return cmp.Or(i.Issuer, r.Issuer) }
 
-// Maintain creates and rotates the keys until ctx ends. Call it only on the leader. Older releases can't open a
-// registry that contains documents, so Maintain does nothing until the cluster has at least one document. Before then,
+// Maintain creates and rotates the keys until ctx ends. Call it only on the leader. A private document needs the
+// masters' key to be backed up, so Maintain does nothing until the cluster has at least one document. Before then,
 // the keys are created by the first token request or by an operator's command.
 func (i *Issuer) Maintain(ctx context.Context) {
 	for shares := false; backoff.Sleep(ctx, maintenanceInterval) == nil; {

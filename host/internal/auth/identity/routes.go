@@ -14,7 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/api/masterapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
-	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -139,11 +138,8 @@ func (i *Issuer) change(r *http.Request, who auth.Principal) error {
 		entry.Denied = err.Error()
 	}
 	i.Audit.Record(r.Context(), entry)
-	switch {
-	case errors.Is(err, replica.ErrNoLeader):
+	if errors.Is(err, replica.ErrNoLeader) {
 		return endpoint.NotLeading()
-	case errors.Is(err, raftstore.ErrOldMembers):
-		return endpoint.Errorf(http.StatusConflict, "%v", err)
 	}
 	return err
 }

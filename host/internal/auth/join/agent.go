@@ -218,7 +218,7 @@ func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req 
 	case resp.StatusCode == http.StatusOK:
 		return date, json.Unmarshal(body, into)
 	case resp.StatusCode == http.StatusNotFound:
-		return date, errors.New("it doesn't accept join tokens: set join_key_file in its configuration, or upgrade it")
+		return date, errors.New("it doesn't accept join tokens: set join_key_file in its configuration")
 	case resp.StatusCode == http.StatusForbidden:
 		return date, fmt.Errorf("%.500s", bytes.TrimSpace(body))
 	}

@@ -43,7 +43,6 @@ type ToMaster struct {
 	//	*ToMaster_ResourcesChanged
 	//	*ToMaster_RefusalChanged
 	//	*ToMaster_OperationUpdate
-	//	*ToMaster_CreditRequest
 	//	*ToMaster_ReadDocuments
 	//	*ToMaster_WriteDocuments
 	//	*ToMaster_Revisions
@@ -180,15 +179,6 @@ func (x *ToMaster) GetOperationUpdate() *OperationUpdate {
 	return nil
 }
 
-func (x *ToMaster) GetCreditRequest() *CreditRequest {
-	if x != nil {
-		if x, ok := x.Body.(*ToMaster_CreditRequest); ok {
-			return x.CreditRequest
-		}
-	}
-	return nil
-}
-
 func (x *ToMaster) GetReadDocuments() *ReadDocuments {
 	if x != nil {
 		if x, ok := x.Body.(*ToMaster_ReadDocuments); ok {
@@ -269,10 +259,6 @@ type ToMaster_OperationUpdate struct {
 	OperationUpdate *OperationUpdate `protobuf:"bytes,20,opt,name=operation_update,json=operationUpdate,proto3,oneof"`
 }
 
-type ToMaster_CreditRequest struct {
-	CreditRequest *CreditRequest `protobuf:"bytes,30,opt,name=credit_request,json=creditRequest,proto3,oneof"`
-}
-
 type ToMaster_ReadDocuments struct {
 	ReadDocuments *ReadDocuments `protobuf:"bytes,40,opt,name=read_documents,json=readDocuments,proto3,oneof"`
 }
@@ -309,8 +295,6 @@ func (*ToMaster_RefusalChanged) isToMaster_Body() {}
 
 func (*ToMaster_OperationUpdate) isToMaster_Body() {}
 
-func (*ToMaster_CreditRequest) isToMaster_Body() {}
-
 func (*ToMaster_ReadDocuments) isToMaster_Body() {}
 
 func (*ToMaster_WriteDocuments) isToMaster_Body() {}
@@ -343,7 +327,6 @@ type ToAgent struct {
 	//	*ToAgent_ApplyOperation
 	//	*ToAgent_AcknowledgeOperation
 	//	*ToAgent_OpenTunnel
-	//	*ToAgent_Credit
 	//	*ToAgent_DocumentUpdate
 	//	*ToAgent_DocumentsWritten
 	//	*ToAgent_TokenAnswer
@@ -551,15 +534,6 @@ func (x *ToAgent) GetOpenTunnel() *OpenTunnel {
 	return nil
 }
 
-func (x *ToAgent) GetCredit() *Credit {
-	if x != nil {
-		if x, ok := x.Body.(*ToAgent_Credit); ok {
-			return x.Credit
-		}
-	}
-	return nil
-}
-
 func (x *ToAgent) GetDocumentUpdate() *DocumentUpdate {
 	if x != nil {
 		if x, ok := x.Body.(*ToAgent_DocumentUpdate); ok {
@@ -666,10 +640,6 @@ type ToAgent_OpenTunnel struct {
 	OpenTunnel *OpenTunnel `protobuf:"bytes,30,opt,name=open_tunnel,json=openTunnel,proto3,oneof"`
 }
 
-type ToAgent_Credit struct {
-	Credit *Credit `protobuf:"bytes,31,opt,name=credit,proto3,oneof"`
-}
-
 type ToAgent_DocumentUpdate struct {
 	DocumentUpdate *DocumentUpdate `protobuf:"bytes,40,opt,name=document_update,json=documentUpdate,proto3,oneof"`
 }
@@ -715,8 +685,6 @@ func (*ToAgent_ApplyOperation) isToAgent_Body() {}
 func (*ToAgent_AcknowledgeOperation) isToAgent_Body() {}
 
 func (*ToAgent_OpenTunnel) isToAgent_Body() {}
-
-func (*ToAgent_Credit) isToAgent_Body() {}
 
 func (*ToAgent_DocumentUpdate) isToAgent_Body() {}
 
@@ -1564,7 +1532,7 @@ func (x *ResourcesChanged) GetProviderInfos() [][]byte {
 }
 
 // RefusalChanged says whether a registered agent refuses new tasks, for example because a disk is full. While it does, the master
-// doesn't offer its resources. Older masters drop the message.
+// doesn't offer its resources.
 type RefusalChanged struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Why, for people. Empty if the agent accepts tasks again.
@@ -1939,7 +1907,7 @@ type StatusUpdate struct {
 	// The task's latest state, a mesos.v1.TaskState. It may be newer than this update.
 	LatestState int32 `protobuf:"varint,5,opt,name=latest_state,json=latestState,proto3" json:"latest_state,omitempty"`
 	// One more than the number of the framework's latest launch that the agent has handled on this connection. The update isn't about a task
-	// of this launch or a later one, even if that has the same ID. Older agents may send 0, which rules out no task.
+	// of this launch or a later one, even if that has the same ID. 0 rules out no task.
 	NextLaunch uint64 `protobuf:"varint,6,opt,name=next_launch,json=nextLaunch,proto3" json:"next_launch,omitempty"`
 	// The principal of the task's framework. It's empty if there is none, if the agent doesn't keep the task, or if the agent is older.
 	Principal []byte `protobuf:"bytes,7,opt,name=principal,proto3" json:"principal,omitempty"`
@@ -2061,7 +2029,7 @@ type RunTask struct {
 	LaunchExecutor bool `protobuf:"varint,5,opt,name=launch_executor,json=launchExecutor,proto3" json:"launch_executor,omitempty"`
 	// The groups and claims of the framework's principal as JSON, for the agent's authorizer. Empty if it has none.
 	Caller []byte `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`
-	// Greater than that of all earlier launches on this connection. Older masters leave it 0.
+	// Greater than that of all earlier launches on this connection.
 	Number uint64 `protobuf:"varint,7,opt,name=number,proto3" json:"number,omitempty"`
 	// The proof for the task's executor, if launch_executor is set.
 	ExecutorProof []byte `protobuf:"bytes,8,opt,name=executor_proof,json=executorProof,proto3" json:"executor_proof,omitempty"`
@@ -2528,7 +2496,7 @@ type FrameworkMessage struct {
 	FrameworkId string                 `protobuf:"bytes,1,opt,name=framework_id,json=frameworkId,proto3" json:"framework_id,omitempty"`
 	ExecutorId  string                 `protobuf:"bytes,2,opt,name=executor_id,json=executorId,proto3" json:"executor_id,omitempty"`
 	Data        []byte                 `protobuf:"bytes,3,opt,name=data,proto3" json:"data,omitempty"`
-	// The framework's principal, if it has one. Masters and older agents leave it empty.
+	// The framework's principal, if it has one. Masters leave it empty.
 	Principal     []byte `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2800,106 +2768,6 @@ func (x *OpenTunnel) GetTicket() string {
 	return ""
 }
 
-// CreditRequest asks for permission to send a principal's framework messages and large or repeated updates. An agent has at most one
-// unanswered request for each principal. Only older agents send it, to masters with the capability Credits.
-type CreditRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The SHA-256 hash of the principal, whose name can be long.
-	Account       []byte `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	Bytes         int64  `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CreditRequest) Reset() {
-	*x = CreditRequest{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CreditRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CreditRequest) ProtoMessage() {}
-
-func (x *CreditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CreditRequest.ProtoReflect.Descriptor instead.
-func (*CreditRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{32}
-}
-
-func (x *CreditRequest) GetAccount() []byte {
-	if x != nil {
-		return x.Account
-	}
-	return nil
-}
-
-func (x *CreditRequest) GetBytes() int64 {
-	if x != nil {
-		return x.Bytes
-	}
-	return 0
-}
-
-// Credit grants a CreditRequest in full.
-type Credit struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Account       []byte                 `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Credit) Reset() {
-	*x = Credit{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[33]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Credit) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Credit) ProtoMessage() {}
-
-func (x *Credit) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[33]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Credit.ProtoReflect.Descriptor instead.
-func (*Credit) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{33}
-}
-
-func (x *Credit) GetAccount() []byte {
-	if x != nil {
-		return x.Account
-	}
-	return nil
-}
-
 // ReadDocuments subscribes a registered agent to shared documents, and replaces its previous subscription. The master answers with what
 // differs, and then sends changes. This message and the following ones are only for masters with the capability Documents.
 type ReadDocuments struct {
@@ -2916,7 +2784,7 @@ type ReadDocuments struct {
 
 func (x *ReadDocuments) Reset() {
 	*x = ReadDocuments{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[34]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2928,7 +2796,7 @@ func (x *ReadDocuments) String() string {
 func (*ReadDocuments) ProtoMessage() {}
 
 func (x *ReadDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[34]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2941,7 +2809,7 @@ func (x *ReadDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadDocuments.ProtoReflect.Descriptor instead.
 func (*ReadDocuments) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{34}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReadDocuments) GetNumber() uint64 {
@@ -2979,7 +2847,7 @@ type KnownDocument struct {
 
 func (x *KnownDocument) Reset() {
 	*x = KnownDocument{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[35]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2991,7 +2859,7 @@ func (x *KnownDocument) String() string {
 func (*KnownDocument) ProtoMessage() {}
 
 func (x *KnownDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[35]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3004,7 +2872,7 @@ func (x *KnownDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownDocument.ProtoReflect.Descriptor instead.
 func (*KnownDocument) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{35}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *KnownDocument) GetOwner() string {
@@ -3051,7 +2919,7 @@ type DocumentUpdate struct {
 
 func (x *DocumentUpdate) Reset() {
 	*x = DocumentUpdate{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[36]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3063,7 +2931,7 @@ func (x *DocumentUpdate) String() string {
 func (*DocumentUpdate) ProtoMessage() {}
 
 func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[36]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3076,7 +2944,7 @@ func (x *DocumentUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentUpdate.ProtoReflect.Descriptor instead.
 func (*DocumentUpdate) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{36}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DocumentUpdate) GetSubscription() uint64 {
@@ -3124,7 +2992,7 @@ type DocumentPart struct {
 
 func (x *DocumentPart) Reset() {
 	*x = DocumentPart{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[37]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3004,7 @@ func (x *DocumentPart) String() string {
 func (*DocumentPart) ProtoMessage() {}
 
 func (x *DocumentPart) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[37]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3017,7 @@ func (x *DocumentPart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentPart.ProtoReflect.Descriptor instead.
 func (*DocumentPart) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{37}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DocumentPart) GetOwner() string {
@@ -3204,7 +3072,7 @@ type WriteDocuments struct {
 
 func (x *WriteDocuments) Reset() {
 	*x = WriteDocuments{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[38]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3216,7 +3084,7 @@ func (x *WriteDocuments) String() string {
 func (*WriteDocuments) ProtoMessage() {}
 
 func (x *WriteDocuments) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[38]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3229,7 +3097,7 @@ func (x *WriteDocuments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteDocuments.ProtoReflect.Descriptor instead.
 func (*WriteDocuments) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{38}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *WriteDocuments) GetChanges() []*DocumentPart {
@@ -3255,7 +3123,7 @@ type DocumentsWritten struct {
 
 func (x *DocumentsWritten) Reset() {
 	*x = DocumentsWritten{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[39]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3267,7 +3135,7 @@ func (x *DocumentsWritten) String() string {
 func (*DocumentsWritten) ProtoMessage() {}
 
 func (x *DocumentsWritten) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[39]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3280,7 +3148,7 @@ func (x *DocumentsWritten) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DocumentsWritten.ProtoReflect.Descriptor instead.
 func (*DocumentsWritten) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{39}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *DocumentsWritten) GetVersion() uint64 {
@@ -3323,7 +3191,7 @@ type Revisions struct {
 
 func (x *Revisions) Reset() {
 	*x = Revisions{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[40]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3335,7 +3203,7 @@ func (x *Revisions) String() string {
 func (*Revisions) ProtoMessage() {}
 
 func (x *Revisions) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[40]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3348,7 +3216,7 @@ func (x *Revisions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revisions.ProtoReflect.Descriptor instead.
 func (*Revisions) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{40}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Revisions) GetPolicies() string {
@@ -3389,7 +3257,7 @@ type TokenRequest struct {
 
 func (x *TokenRequest) Reset() {
 	*x = TokenRequest{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[41]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3401,7 +3269,7 @@ func (x *TokenRequest) String() string {
 func (*TokenRequest) ProtoMessage() {}
 
 func (x *TokenRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[41]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3414,7 +3282,7 @@ func (x *TokenRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRequest.ProtoReflect.Descriptor instead.
 func (*TokenRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{41}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *TokenRequest) GetSlot() uint32 {
@@ -3470,7 +3338,7 @@ type TokenAnswer struct {
 
 func (x *TokenAnswer) Reset() {
 	*x = TokenAnswer{}
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[42]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3482,7 +3350,7 @@ func (x *TokenAnswer) String() string {
 func (*TokenAnswer) ProtoMessage() {}
 
 func (x *TokenAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_link_v1_message_proto_msgTypes[42]
+	mi := &file_mezzo_link_v1_message_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3495,7 +3363,7 @@ func (x *TokenAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenAnswer.ProtoReflect.Descriptor instead.
 func (*TokenAnswer) Descriptor() ([]byte, []int) {
-	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{42}
+	return file_mezzo_link_v1_message_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TokenAnswer) GetSlot() uint32 {
@@ -3544,7 +3412,7 @@ var File_mezzo_link_v1_message_proto protoreflect.FileDescriptor
 
 const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\n" +
-	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\xda\a\n" +
+	"\x1bmezzo/link/v1/message.proto\x12\rmezzo.link.v1\"\xa9\a\n" +
 	"\bToMaster\x12,\n" +
 	"\x05hello\x18\x01 \x01(\v2\x14.mezzo.link.v1.HelloH\x00R\x05hello\x125\n" +
 	"\bregister\x18\x02 \x01(\v2\x17.mezzo.link.v1.RegisterH\x00R\bregister\x12;\n" +
@@ -3558,12 +3426,12 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x11resources_changed\x18\b \x01(\v2\x1f.mezzo.link.v1.ResourcesChangedH\x00R\x10resourcesChanged\x12H\n" +
 	"\x0frefusal_changed\x18\t \x01(\v2\x1d.mezzo.link.v1.RefusalChangedH\x00R\x0erefusalChanged\x12K\n" +
 	"\x10operation_update\x18\x14 \x01(\v2\x1e.mezzo.link.v1.OperationUpdateH\x00R\x0foperationUpdate\x12E\n" +
-	"\x0ecredit_request\x18\x1e \x01(\v2\x1c.mezzo.link.v1.CreditRequestH\x00R\rcreditRequest\x12E\n" +
 	"\x0eread_documents\x18( \x01(\v2\x1c.mezzo.link.v1.ReadDocumentsH\x00R\rreadDocuments\x12H\n" +
 	"\x0fwrite_documents\x18) \x01(\v2\x1d.mezzo.link.v1.WriteDocumentsH\x00R\x0ewriteDocuments\x128\n" +
 	"\trevisions\x18* \x01(\v2\x18.mezzo.link.v1.RevisionsH\x00R\trevisions\x12B\n" +
 	"\rtoken_request\x182 \x01(\v2\x1b.mezzo.link.v1.TokenRequestH\x00R\ftokenRequestB\x06\n" +
-	"\x04body\"\x80\v\n" +
+	"\x04bodyJ\x04\b\x1e\x10\x1fR\x0ecredit_request\"\xdd\n" +
+	"\n" +
 	"\aToAgent\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x122\n" +
 	"\awelcome\x18\x02 \x01(\v2\x16.mezzo.link.v1.WelcomeH\x00R\awelcome\x12;\n" +
@@ -3586,13 +3454,12 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x0fapply_operation\x18\x14 \x01(\v2\x1d.mezzo.link.v1.ApplyOperationH\x00R\x0eapplyOperation\x12Z\n" +
 	"\x15acknowledge_operation\x18\x15 \x01(\v2#.mezzo.link.v1.AcknowledgeOperationH\x00R\x14acknowledgeOperation\x12<\n" +
 	"\vopen_tunnel\x18\x1e \x01(\v2\x19.mezzo.link.v1.OpenTunnelH\x00R\n" +
-	"openTunnel\x12/\n" +
-	"\x06credit\x18\x1f \x01(\v2\x15.mezzo.link.v1.CreditH\x00R\x06credit\x12H\n" +
+	"openTunnel\x12H\n" +
 	"\x0fdocument_update\x18( \x01(\v2\x1d.mezzo.link.v1.DocumentUpdateH\x00R\x0edocumentUpdate\x12N\n" +
 	"\x11documents_written\x18) \x01(\v2\x1f.mezzo.link.v1.DocumentsWrittenH\x00R\x10documentsWritten\x12?\n" +
 	"\ftoken_answer\x182 \x01(\v2\x1a.mezzo.link.v1.TokenAnswerH\x00R\vtokenAnswer\x12 \n" +
 	"\vtraceparent\x18d \x01(\tR\vtraceparentB\x06\n" +
-	"\x04body\"\x92\x01\n" +
+	"\x04bodyJ\x04\b\x1f\x10 R\x06credit\"\x92\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\"\n" +
 	"\fcapabilities\x18\x02 \x03(\tR\fcapabilities\x12\x19\n" +
@@ -3753,12 +3620,7 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\"$\n" +
 	"\n" +
 	"OpenTunnel\x12\x16\n" +
-	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"?\n" +
-	"\rCreditRequest\x12\x18\n" +
-	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
-	"\x05bytes\x18\x02 \x01(\x03R\x05bytes\"\"\n" +
-	"\x06Credit\x12\x18\n" +
-	"\aaccount\x18\x01 \x01(\fR\aaccount\"s\n" +
+	"\x06ticket\x18\x01 \x01(\tR\x06ticket\"s\n" +
 	"\rReadDocuments\x12\x16\n" +
 	"\x06number\x18\x01 \x01(\x04R\x06number\x12\x16\n" +
 	"\x06owners\x18\x02 \x03(\tR\x06owners\x122\n" +
@@ -3818,7 +3680,7 @@ func file_mezzo_link_v1_message_proto_rawDescGZIP() []byte {
 	return file_mezzo_link_v1_message_proto_rawDescData
 }
 
-var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 43)
+var file_mezzo_link_v1_message_proto_msgTypes = make([]protoimpl.MessageInfo, 41)
 var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*ToMaster)(nil),             // 0: mezzo.link.v1.ToMaster
 	(*ToAgent)(nil),              // 1: mezzo.link.v1.ToAgent
@@ -3852,17 +3714,15 @@ var file_mezzo_link_v1_message_proto_goTypes = []any{
 	(*Drain)(nil),                // 29: mezzo.link.v1.Drain
 	(*Shutdown)(nil),             // 30: mezzo.link.v1.Shutdown
 	(*OpenTunnel)(nil),           // 31: mezzo.link.v1.OpenTunnel
-	(*CreditRequest)(nil),        // 32: mezzo.link.v1.CreditRequest
-	(*Credit)(nil),               // 33: mezzo.link.v1.Credit
-	(*ReadDocuments)(nil),        // 34: mezzo.link.v1.ReadDocuments
-	(*KnownDocument)(nil),        // 35: mezzo.link.v1.KnownDocument
-	(*DocumentUpdate)(nil),       // 36: mezzo.link.v1.DocumentUpdate
-	(*DocumentPart)(nil),         // 37: mezzo.link.v1.DocumentPart
-	(*WriteDocuments)(nil),       // 38: mezzo.link.v1.WriteDocuments
-	(*DocumentsWritten)(nil),     // 39: mezzo.link.v1.DocumentsWritten
-	(*Revisions)(nil),            // 40: mezzo.link.v1.Revisions
-	(*TokenRequest)(nil),         // 41: mezzo.link.v1.TokenRequest
-	(*TokenAnswer)(nil),          // 42: mezzo.link.v1.TokenAnswer
+	(*ReadDocuments)(nil),        // 32: mezzo.link.v1.ReadDocuments
+	(*KnownDocument)(nil),        // 33: mezzo.link.v1.KnownDocument
+	(*DocumentUpdate)(nil),       // 34: mezzo.link.v1.DocumentUpdate
+	(*DocumentPart)(nil),         // 35: mezzo.link.v1.DocumentPart
+	(*WriteDocuments)(nil),       // 36: mezzo.link.v1.WriteDocuments
+	(*DocumentsWritten)(nil),     // 37: mezzo.link.v1.DocumentsWritten
+	(*Revisions)(nil),            // 38: mezzo.link.v1.Revisions
+	(*TokenRequest)(nil),         // 39: mezzo.link.v1.TokenRequest
+	(*TokenAnswer)(nil),          // 40: mezzo.link.v1.TokenAnswer
 }
 var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	2,  // 0: mezzo.link.v1.ToMaster.hello:type_name -> mezzo.link.v1.Hello
@@ -3875,47 +3735,45 @@ var file_mezzo_link_v1_message_proto_depIdxs = []int32{
 	12, // 7: mezzo.link.v1.ToMaster.resources_changed:type_name -> mezzo.link.v1.ResourcesChanged
 	13, // 8: mezzo.link.v1.ToMaster.refusal_changed:type_name -> mezzo.link.v1.RefusalChanged
 	17, // 9: mezzo.link.v1.ToMaster.operation_update:type_name -> mezzo.link.v1.OperationUpdate
-	32, // 10: mezzo.link.v1.ToMaster.credit_request:type_name -> mezzo.link.v1.CreditRequest
-	34, // 11: mezzo.link.v1.ToMaster.read_documents:type_name -> mezzo.link.v1.ReadDocuments
-	38, // 12: mezzo.link.v1.ToMaster.write_documents:type_name -> mezzo.link.v1.WriteDocuments
-	40, // 13: mezzo.link.v1.ToMaster.revisions:type_name -> mezzo.link.v1.Revisions
-	41, // 14: mezzo.link.v1.ToMaster.token_request:type_name -> mezzo.link.v1.TokenRequest
-	3,  // 15: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
-	7,  // 16: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
-	8,  // 17: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
-	10, // 18: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
-	20, // 19: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
-	22, // 20: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
-	23, // 21: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
-	24, // 22: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
-	25, // 23: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
-	26, // 24: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
-	27, // 25: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
-	30, // 26: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
-	29, // 27: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
-	21, // 28: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
-	16, // 29: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
-	18, // 30: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
-	31, // 31: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
-	33, // 32: mezzo.link.v1.ToAgent.credit:type_name -> mezzo.link.v1.Credit
-	36, // 33: mezzo.link.v1.ToAgent.document_update:type_name -> mezzo.link.v1.DocumentUpdate
-	39, // 34: mezzo.link.v1.ToAgent.documents_written:type_name -> mezzo.link.v1.DocumentsWritten
-	42, // 35: mezzo.link.v1.ToAgent.token_answer:type_name -> mezzo.link.v1.TokenAnswer
-	5,  // 36: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
-	6,  // 37: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
-	14, // 38: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
-	15, // 39: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
-	14, // 40: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
-	15, // 41: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
-	20, // 42: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
-	35, // 43: mezzo.link.v1.ReadDocuments.known:type_name -> mezzo.link.v1.KnownDocument
-	37, // 44: mezzo.link.v1.DocumentUpdate.parts:type_name -> mezzo.link.v1.DocumentPart
-	37, // 45: mezzo.link.v1.WriteDocuments.changes:type_name -> mezzo.link.v1.DocumentPart
-	46, // [46:46] is the sub-list for method output_type
-	46, // [46:46] is the sub-list for method input_type
-	46, // [46:46] is the sub-list for extension type_name
-	46, // [46:46] is the sub-list for extension extendee
-	0,  // [0:46] is the sub-list for field type_name
+	32, // 10: mezzo.link.v1.ToMaster.read_documents:type_name -> mezzo.link.v1.ReadDocuments
+	36, // 11: mezzo.link.v1.ToMaster.write_documents:type_name -> mezzo.link.v1.WriteDocuments
+	38, // 12: mezzo.link.v1.ToMaster.revisions:type_name -> mezzo.link.v1.Revisions
+	39, // 13: mezzo.link.v1.ToMaster.token_request:type_name -> mezzo.link.v1.TokenRequest
+	3,  // 14: mezzo.link.v1.ToAgent.welcome:type_name -> mezzo.link.v1.Welcome
+	7,  // 15: mezzo.link.v1.ToAgent.registered:type_name -> mezzo.link.v1.Registered
+	8,  // 16: mezzo.link.v1.ToAgent.refused:type_name -> mezzo.link.v1.Refused
+	10, // 17: mezzo.link.v1.ToAgent.ping:type_name -> mezzo.link.v1.Ping
+	20, // 18: mezzo.link.v1.ToAgent.run_task:type_name -> mezzo.link.v1.RunTask
+	22, // 19: mezzo.link.v1.ToAgent.kill_task:type_name -> mezzo.link.v1.KillTask
+	23, // 20: mezzo.link.v1.ToAgent.acknowledge:type_name -> mezzo.link.v1.Acknowledge
+	24, // 21: mezzo.link.v1.ToAgent.shutdown_executor:type_name -> mezzo.link.v1.ShutdownExecutor
+	25, // 22: mezzo.link.v1.ToAgent.shutdown_framework:type_name -> mezzo.link.v1.ShutdownFramework
+	26, // 23: mezzo.link.v1.ToAgent.update_framework:type_name -> mezzo.link.v1.UpdateFramework
+	27, // 24: mezzo.link.v1.ToAgent.message:type_name -> mezzo.link.v1.FrameworkMessage
+	30, // 25: mezzo.link.v1.ToAgent.shutdown:type_name -> mezzo.link.v1.Shutdown
+	29, // 26: mezzo.link.v1.ToAgent.drain:type_name -> mezzo.link.v1.Drain
+	21, // 27: mezzo.link.v1.ToAgent.run_group:type_name -> mezzo.link.v1.RunGroup
+	16, // 28: mezzo.link.v1.ToAgent.apply_operation:type_name -> mezzo.link.v1.ApplyOperation
+	18, // 29: mezzo.link.v1.ToAgent.acknowledge_operation:type_name -> mezzo.link.v1.AcknowledgeOperation
+	31, // 30: mezzo.link.v1.ToAgent.open_tunnel:type_name -> mezzo.link.v1.OpenTunnel
+	34, // 31: mezzo.link.v1.ToAgent.document_update:type_name -> mezzo.link.v1.DocumentUpdate
+	37, // 32: mezzo.link.v1.ToAgent.documents_written:type_name -> mezzo.link.v1.DocumentsWritten
+	40, // 33: mezzo.link.v1.ToAgent.token_answer:type_name -> mezzo.link.v1.TokenAnswer
+	5,  // 34: mezzo.link.v1.Register.executors:type_name -> mezzo.link.v1.Executor
+	6,  // 35: mezzo.link.v1.Register.tasks:type_name -> mezzo.link.v1.Task
+	14, // 36: mezzo.link.v1.Register.operations:type_name -> mezzo.link.v1.Operation
+	15, // 37: mezzo.link.v1.Operation.status:type_name -> mezzo.link.v1.OperationStatus
+	14, // 38: mezzo.link.v1.ApplyOperation.operation:type_name -> mezzo.link.v1.Operation
+	15, // 39: mezzo.link.v1.OperationUpdate.status:type_name -> mezzo.link.v1.OperationStatus
+	20, // 40: mezzo.link.v1.RunGroup.tasks:type_name -> mezzo.link.v1.RunTask
+	33, // 41: mezzo.link.v1.ReadDocuments.known:type_name -> mezzo.link.v1.KnownDocument
+	35, // 42: mezzo.link.v1.DocumentUpdate.parts:type_name -> mezzo.link.v1.DocumentPart
+	35, // 43: mezzo.link.v1.WriteDocuments.changes:type_name -> mezzo.link.v1.DocumentPart
+	44, // [44:44] is the sub-list for method output_type
+	44, // [44:44] is the sub-list for method input_type
+	44, // [44:44] is the sub-list for extension type_name
+	44, // [44:44] is the sub-list for extension extendee
+	0,  // [0:44] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_link_v1_message_proto_init() }
@@ -3934,7 +3792,6 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToMaster_ResourcesChanged)(nil),
 		(*ToMaster_RefusalChanged)(nil),
 		(*ToMaster_OperationUpdate)(nil),
-		(*ToMaster_CreditRequest)(nil),
 		(*ToMaster_ReadDocuments)(nil),
 		(*ToMaster_WriteDocuments)(nil),
 		(*ToMaster_Revisions)(nil),
@@ -3958,7 +3815,6 @@ func file_mezzo_link_v1_message_proto_init() {
 		(*ToAgent_ApplyOperation)(nil),
 		(*ToAgent_AcknowledgeOperation)(nil),
 		(*ToAgent_OpenTunnel)(nil),
-		(*ToAgent_Credit)(nil),
 		(*ToAgent_DocumentUpdate)(nil),
 		(*ToAgent_DocumentsWritten)(nil),
 		(*ToAgent_TokenAnswer)(nil),
@@ -3969,7 +3825,7 @@ func file_mezzo_link_v1_message_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_link_v1_message_proto_rawDesc), len(file_mezzo_link_v1_message_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   43,
+			NumMessages:   41,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

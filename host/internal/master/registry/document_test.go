@@ -3,11 +3,9 @@ package registry_test
 import (
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"reflect"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
@@ -74,30 +72,5 @@ func TestOldWritesAreForgotten(t *testing.T) {
 	}
 	if err := s.Apply(first); !errors.Is(err, document.ErrConflict) {
 		t.Errorf("got %v", err)
-	}
-}
-
-// Release 0.1.0 can't read formats above 4, so the registry must stay at format 4 until the first document is written.
-func TestOnlyDocumentsNeedFormat5(t *testing.T) {
-	t.Parallel()
-	s := registry.NewState()
-	s.Documents.SkipVersions(time.Now())
-	for _, step := range []struct {
-		op              registry.Op
-		entry, snapshot int
-	}{
-		{registry.PutSecret{Secret: []byte("x")}, 4, 4},
-		{write(change("a", 0, "x")), 5, 5},
-		{write(change("a", 1, "")), 5, 5},
-	} {
-		entry, _ := registry.EncodeOp(step.op)
-		err := s.Apply(step.op)
-		snapshot, _ := registry.Snapshot{State: s}.Encode()
-		has := func(data []byte, format int) bool {
-			return strings.HasPrefix(string(data), fmt.Sprintf(`{"v":%d,`, format)) && strings.Contains(string(data), "documents") == (format == 5)
-		}
-		if err != nil || !has(entry, step.entry) || !has(snapshot, step.snapshot) {
-			t.Errorf("got %s and %s, %v", entry, snapshot, err)
-		}
 	}
 }

@@ -13,17 +13,6 @@ import (
 // read; newer ones return ErrNewerFormat.
 const FormatVersion = 5
 
-// DocumentFormat has added shared documents. Whatever has none is written in plainFormat, so that release 0.1.0 can read it.
-const DocumentFormat, plainFormat = 5, 4
-
-// Format returns the oldest format that can hold the state. Deleting all documents doesn't lower it, because their counter stays.
-func (s *State) Format() int {
-	if s.Documents.Version > 0 {
-		return DocumentFormat
-	}
-	return plainFormat
-}
-
 // ErrNewerFormat means that a newer release wrote the data on disk.
 var ErrNewerFormat = errors.New("written by a newer release of mezzo")
 
@@ -49,11 +38,7 @@ func EncodeOp(op Op) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encode registry operation %s: %w", op.name(), err)
 	}
-	format := plainFormat
-	if _, ok := op.(WriteDocuments); ok {
-		format = DocumentFormat
-	}
-	return marshal(envelope{Version: format, Op: op.name(), Fields: fields})
+	return marshal(envelope{Version: FormatVersion, Op: op.name(), Fields: fields})
 }
 
 // DecodeOp decodes an operation from the log. It returns ErrNewerFormat if this release doesn't know its version or
@@ -111,7 +96,7 @@ type SealedBackup struct {
 
 // Encode encodes the snapshot.
 func (s Snapshot) Encode() ([]byte, error) {
-	s.Version = s.State.Format()
+	s.Version = FormatVersion
 	return marshal(s)
 }
 

@@ -10,7 +10,7 @@ import (
 type Deactivation struct {
 	// Drain is nil if the agent's tasks may keep running. It must not be modified.
 	Drain *Drain `json:"drain,omitempty"`
-	// LeaveBy is set while frameworks are asked to leave before a drain. It's their deadline, in Unix nanoseconds. Release 0.1.0 ignores it.
+	// LeaveBy is set while frameworks are asked to leave before a drain. It's their deadline, in Unix nanoseconds.
 	LeaveBy int64 `json:"leave_by,omitempty"`
 }
 

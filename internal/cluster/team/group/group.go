@@ -54,7 +54,7 @@ type Member struct {
 	About
 }
 
-// About is what a scheduler says about itself. It's empty if the scheduler doesn't answer, or runs release 0.1.0.
+// About is what a scheduler says about itself. It's empty if the scheduler doesn't answer.
 type About struct {
 	// API is the URL of its API.
 	API     string `json:"api,omitempty"`
@@ -96,7 +96,7 @@ func (c Client) Listed(ctx context.Context) ([]string, error) {
 // Find returns the addresses at which schedulers are expected: those in the shared list, or else the default port on
 // each master's host.
 func (c Client) Find(ctx context.Context) ([]string, error) {
-	if listed, _ := c.Listed(ctx); len(listed) > 0 { // older masters have no list
+	if listed, _ := c.Listed(ctx); len(listed) > 0 { // on error, use the masters' hosts
 		return listed, nil
 	}
 	masters, err := c.Login.Masters(ctx)

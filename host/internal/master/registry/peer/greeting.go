@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 // Status is what a master says about itself. Fields may be added, but never changed.
@@ -24,7 +25,7 @@ type Status struct {
 	Address string `json:"address"`
 	// Format is the registry format that it writes now. A master that can't read that format refuses it as a leader or candidate.
 	Format int `json:"format"`
-	// Reads is the newest format that it reads. Release 0.1.0 doesn't send it, and reads only up to Format.
+	// Reads is the newest format that it reads. It can be above Format: a master of 0.3.0 writes format 4 while it has no documents.
 	Reads int `json:"reads,omitempty"`
 	// Documents is the version of the shared documents in its registry.
 	Documents uint64          `json:"documents,omitempty"`
@@ -42,6 +43,10 @@ type Status struct {
 
 // CanRead reports whether the master reads a registry format.
 func (s Status) CanRead(format int) bool { return format <= max(s.Format, s.Reads) }
+
+func (s Status) checkRelease() error {
+	return version.CheckPeer("the master at "+s.Address, s.Member.Version)
+}
 
 // Purpose is what a connection is for.
 type Purpose string
@@ -82,6 +87,8 @@ func (k *Key) Dial(ctx context.Context, address string, h Hello) (net.Conn, Stat
 		err = fmt.Errorf("no answer: %w", ctx.Err())
 	} else if a.Refused != "" {
 		err = errors.New(a.Refused)
+	} else if err == nil {
+		err = a.Status.checkRelease()
 	}
 	if err != nil {
 		_ = raw.Close()

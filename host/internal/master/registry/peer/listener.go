@@ -46,7 +46,10 @@ func (l *Listener) serve(raw net.Conn, greeted func(Hello) (Status, error)) {
 	}
 	if err == nil {
 		var a answer
-		if a.Status, err = greeted(h); err != nil {
+		if err = h.From.checkRelease(); err == nil {
+			a.Status, err = greeted(h)
+		}
+		if err != nil {
 			a.Refused = err.Error()
 		}
 		err = errors.Join(err, raftfix.WriteGreeting(conn, a), conn.SetDeadline(time.Time{}))

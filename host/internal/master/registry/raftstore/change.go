@@ -125,7 +125,7 @@ func (s *Store) planJoin(n peer.Status, members []Member) (Plan, error) {
 	switch skew := time.Since(n.Clock).Abs(); {
 	case n.Cluster != "" && n.Cluster != s.cluster():
 		return Plan{}, checkIdentity(n, n.ID, s.cluster())
-	case !n.CanRead(s.writes()):
+	case !n.CanRead(s.opts.format):
 		return Plan{}, fmt.Errorf("it runs %s, which can't read what %s writes; upgrade it", n.Member.Version, s.opts.Member.Version)
 	case skew > maxSkew:
 		return Plan{}, fmt.Errorf("its clock differs from the leader's by %s; set both clocks", skew.Round(time.Minute))

@@ -266,6 +266,26 @@ func TestMajorityOfOldReleases(t *testing.T) {
 	}
 }
 
+func TestMasterThatIsTooOldIsRefused(t *testing.T) {
+	t.Parallel()
+	const refusal = "runs v0.2.0, which is too old"
+	all := newNodes(t, 3)
+	old := all[2]
+	old.options.Member.Version = "v0.2.0"
+	all[:2].run()
+	old.run()
+	leader := all[:2].admit("new")
+	if members := fmt.Sprint(leader.Members(t.Context())); !strings.Contains(members, refusal) || old.has("new") {
+		t.Errorf("the members are %s", members)
+	}
+	_, err := old.opts.Key.Greet(t.Context(), leader.options.Address, peer.Hello{Purpose: peer.Raft, From: old.status(), To: leader.id})
+	says(t, err, refusal)
+
+	late := newNode(t)
+	late.options.format = 4
+	says(t, all[:2].join(late.run()), "upgrade it")
+}
+
 func TestLostMajority(t *testing.T) {
 	t.Parallel()
 	all, yes := newNodes(t, 3), func(string) error { return nil }

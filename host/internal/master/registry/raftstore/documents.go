@@ -13,13 +13,11 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
-	"github.com/mezzo-cluster/mezzo/internal/cluster/raftfix"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
@@ -35,13 +33,6 @@ const (
 	// RecoveryPrefix begins each recovery token.
 	RecoveryPrefix = "mezzo-recovery."
 )
-
-// ErrOldMembers means that the first document can't be written yet, because a master runs an older release or isn't answering.
-var ErrOldMembers = errors.New("shared documents need all masters to be upgraded and running")
-
-// errEntryFirst means that an agent tried to write the first document. That would switch the registry to a format that 0.1.0 can't read.
-var errEntryFirst = errors.New("an agent's entry can't be the cluster's first shared document; " +
-	"try again when an administrator or a master's plugin has stored one")
 
 // sharing tracks what the store has copied from the registry to the replica.
 type sharing struct {
@@ -90,40 +81,12 @@ func (s *Store) commitDocuments(ctx context.Context, op registry.WriteDocuments)
 	if !s.elected(epoch) {
 		return 0, ErrNotLeader
 	}
-	// Check before proposing. Even a write that fails would be added to Raft's log, in a format that older releases can't read.
+	// Check before proposing. Otherwise, even a write that fails would be added to Raft's log.
 	if err := s.fsm.check(op); err != nil {
 		return 0, err
 	}
-	if s.fsm.format() < registry.DocumentFormat {
-		if op.OnlyAgentEntries() {
-			return 0, errEntryFirst
-		}
-		s.changing.Lock() // keep a master with an older release from joining during the write
-		defer s.changing.Unlock()
-		if err := s.checkAllRead(ctx, registry.DocumentFormat); err != nil {
-			return 0, err
-		}
-	}
 	done := s.propose(epoch, op)()
 	return done.version, done.err
-}
-
-// checkAllRead returns ErrOldMembers unless every master confirms that it can read the given registry format.
-func (s *Store) checkAllRead(ctx context.Context, format int) error {
-	var todo []string
-	servers, reports := s.survey(ctx)
-	for i, r := range reports {
-		switch address := raftfix.HostPort(servers[i].Address); {
-		case r.err != nil:
-			todo = append(todo, fmt.Sprintf("start or remove the master at %s, which doesn't answer", address))
-		case !r.CanRead(format):
-			todo = append(todo, fmt.Sprintf("upgrade %s (%s), which runs %s", r.Member.Hostname, address, r.Member.Version))
-		}
-	}
-	if len(todo) > 0 {
-		return fmt.Errorf("%w: %s", ErrOldMembers, strings.Join(todo, "; "))
-	}
-	return nil
 }
 
 // keepSharing copies changes to the replica. It runs in its own goroutine, so that Raft doesn't wait for the replica's disk writes.

@@ -141,43 +141,6 @@ func TestReplicaNeverGoesBack(t *testing.T) {
 	all.awaitLogins("bob")
 }
 
-func TestFirstDocumentWaitsForAllMembers(t *testing.T) {
-	t.Parallel()
-	all := newNodes(t, 3)
-	old := all[2]
-	old.options.format, old.options.Member.Version, old.options.Member.Hostname = 4, "0.1.0", "master3"
-	all[:2].run()
-	_, err := all.put(replica.Logins, document.Masters, "alice")
-	says(t, err, "start or remove the master at "+old.options.Address)
-	old.run()
-	all.admit("mixed")
-	eventually(t, "the old release follows", func() bool { return old.has("mixed") })
-	_, err = all.put(replica.Logins, document.Masters, "alice")
-	says(t, err, "upgrade master3 ("+old.options.Address+"), which runs 0.1.0")
-	for _, n := range all {
-		if format := n.status().Format; format != 4 {
-			t.Errorf("a master announces format %d, so release 0.1.0 would refuse it", format)
-		}
-	}
-
-	old.halt()
-	old.options.format = 0
-	old.run()
-	all.setLogins("alice")
-	all.awaitLogins("alice")
-	late := newNode(t)
-	late.options.format = 4
-	says(t, all.join(late.run()), "upgrade it")
-
-	old.halt()
-	all.setLogins("bob") // only the first document write needs all masters to be up
-	old.options.format = 4
-	old.run()
-	eventually(t, "the old release is reported", func() bool {
-		return strings.Contains(fmt.Sprint(all.admit("new").Members(t.Context())), "upgrade it")
-	})
-}
-
 func TestBackupSealsPrivateDocuments(t *testing.T) {
 	t.Parallel()
 	all := newNodes(t, 1).run()
@@ -237,19 +200,4 @@ func TestRecoveryToken(t *testing.T) {
 	if tokens[0] != tokens[1] || tokens[0] == tokens[2] {
 		t.Errorf("two masters of one cluster, and one of another with the same secret, have %q", tokens)
 	}
-}
-
-func TestAgentCannotWriteFirstDocument(t *testing.T) {
-	t.Parallel()
-	s := open(t, t.TempDir())
-	defer s.Close()
-	nextEpoch(t, s)
-	entry := document.Change{Key: document.Key{Owner: "net", Name: document.AgentEntry("a1")}, Audience: document.Cluster}
-	if _, err := s.Write(t.Context(), entry); !errors.Is(err, errEntryFirst) || s.fsm.format() >= registry.DocumentFormat {
-		t.Errorf("got %v and format %d", err, s.fsm.format())
-	}
-	_, err := s.Write(t.Context(), document.Change{Key: replica.Logins, Audience: document.Masters})
-	must(t, err)
-	_, err = s.Write(t.Context(), entry)
-	must(t, err)
 }

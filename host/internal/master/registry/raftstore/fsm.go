@@ -155,13 +155,6 @@ func (f *fsm) size() int {
 	return f.state.Size()
 }
 
-// format returns the format that the current state needs.
-func (f *fsm) format() int {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.state.Format()
-}
-
 // documentVersion returns the version of the latest write.
 func (f *fsm) documentVersion() uint64 {
 	f.mu.Lock()

@@ -38,7 +38,7 @@ type Member struct {
 	// Applied is the index of the latest change in its registry.
 	Applied  uint64   `json:"applied"`
 	Problems []string `json:"problems,omitempty"`
-	// Revisions is nil if the master doesn't answer, or runs release 0.1.0.
+	// Revisions is nil if the master doesn't answer.
 	Revisions *replica.Revisions `json:"revisions,omitempty"`
 }
 
@@ -103,7 +103,7 @@ func (s *Store) describe(server raft.Server, r report) Member {
 	case r.err != nil:
 		r.Member, _ = s.fsm.member(m.ID)
 		m.Healthy, m.Problems = false, []string{r.err.Error()}
-	case !r.CanRead(s.writes()) && s.raft.State() == raft.Leader:
+	case !r.CanRead(s.opts.format) && s.raft.State() == raft.Leader:
 		m.Healthy, m.Problems = false, append(m.Problems, "its release can't read what the leader writes; upgrade it")
 	case r.skew > maxSkew:
 		m.Problems = append(m.Problems, fmt.Sprintf("its clock differs by %s", r.skew.Round(time.Minute)))
@@ -171,14 +171,11 @@ func checkIdentity(is peer.Status, id, cluster string) error {
 // status returns what this master tells others.
 func (s *Store) status() peer.Status {
 	return peer.Status{
-		ID: s.id, Cluster: s.cluster(), Process: s.process, Address: s.opts.Address, Format: s.writes(), Member: s.opts.Member,
+		ID: s.id, Cluster: s.cluster(), Process: s.process, Address: s.opts.Address, Format: s.opts.format, Member: s.opts.Member,
 		Applied: s.raft.AppliedIndex(), Leads: s.raft.State() == raft.Leader, Clock: s.opts.now(), Problems: s.opts.Problems(),
 		Released: s.released(), Reads: s.opts.format, Documents: s.fsm.documentVersion(),
 	}
 }
-
-// writes returns the format that this master writes now.
-func (s *Store) writes() int { return min(s.opts.format, s.fsm.format()) }
 
 // withRevisions adds what this master uses to its status.
 func (s *Store) withRevisions(status peer.Status) peer.Status {
