@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -78,9 +77,6 @@ func (a *app) readQueue(ctx context.Context) (queueReport, error) {
 	frameworks, masterErr := a.waitingFrameworks(ctx)
 	jobsErr := <-asked
 	report.Frameworks = append(report.Frameworks, frameworks...)
-	if leader.IsStatus(jobsErr, http.StatusNotFound) {
-		jobsErr = errors.New("the job scheduler is too old to list them; upgrade it, or run `mezzo job status`")
-	}
 	if masterErr != nil && jobsErr != nil {
 		return report, fmt.Errorf("list waiting frameworks: %w\nlist waiting jobs: %w", masterErr, jobsErr)
 	}
@@ -107,9 +103,7 @@ func (a *app) waitingFrameworks(ctx context.Context) (all []waitingFramework, _ 
 		return nil, err
 	}
 	data, err := leader.Read(response)
-	if leader.IsStatus(err, http.StatusNotFound) {
-		return nil, errors.New("the master is too old to list them; upgrade it")
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	var shares struct {

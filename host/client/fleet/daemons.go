@@ -32,7 +32,7 @@ type DaemonStatus struct {
 // DaemonSetup is a daemon's version, and the revisions of its policies, teams and logins.
 type DaemonSetup struct {
 	Version string `json:"version"`
-	// Reported is false if the revisions are unknown, because the daemon doesn't answer or runs release 0.1.0.
+	// Reported is false if the revisions are unknown, because the daemon doesn't answer.
 	Reported bool `json:"reported"`
 
 	replica.Revisions
@@ -72,7 +72,7 @@ func ReadMachines(ctx context.Context, c *client.Client) ([]DaemonStatus, error)
 	var agents []agentRevisions
 	for path, into := range map[string]any{"/masters": &masters, "/agent-revisions": &agents} {
 		err := c.GetJSON(ctx, nil, path, into)
-		if err != nil && !leader.IsStatus(err, http.StatusForbidden) && !leader.IsStatus(err, http.StatusNotFound) { // 0.1.0 lacks RevisionsPath
+		if err != nil && !leader.IsStatus(err, http.StatusForbidden) {
 			return nil, err
 		}
 	}

@@ -91,7 +91,7 @@ func (a *auditAnswer) add(call *auditCall) {
 	r := call.result
 	_, answered := errors.AsType[*leader.StatusError](call.err)
 	switch {
-	case call.err != nil && call.guessed && !answered && !errors.Is(call.err, errNoAuditRoute):
+	case call.err != nil && call.guessed && !answered:
 	case call.err != nil:
 		_, address, isURL := strings.Cut(call.Name, "://")
 		if isURL {
@@ -148,7 +148,7 @@ func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, name
 	if len(apis) == 0 {
 		listing, cancel := context.WithTimeout(ctx, listTimeout)
 		defer cancel()
-		apis, _ = schedulers.Listed(listing) // older masters have no list
+		apis, _ = schedulers.Listed(listing) // on error, guess
 	}
 	guessed := len(apis) == 0
 	if guessed {
@@ -163,7 +163,7 @@ func (a *auditAnswer) findSchedulers(ctx context.Context, c *client.Client, name
 		for _, m := range members {
 			calls = append(calls, &auditCall{Daemon: audit.Daemon{Kind: audit.Scheduler, Name: cmp.Or(m.API, m.Address)}})
 			if m.API == "" {
-				calls[len(calls)-1].err = errors.New("it's unavailable, or runs release 0.1.0 (see `mezzo job scheduler members`)")
+				calls[len(calls)-1].err = errors.New("it's unavailable (see `mezzo job scheduler members`)")
 			}
 		}
 	}
@@ -184,8 +184,6 @@ func besideMasters(c *client.Client, masters []*auditCall) (apis []string) {
 	return slices.Compact(apis)
 }
 
-var errNoAuditRoute = errors.New("it keeps no records, because it runs release 0.1.0; read its log")
-
 func (call *auditCall) ask(ctx context.Context, c *client.Client, params url.Values) error {
 	u, err := c.Parse(call.Name)
 	if err = cmp.Or(call.err, err); err != nil {
@@ -202,9 +200,6 @@ func (call *auditCall) ask(ctx context.Context, c *client.Client, params url.Val
 		return err
 	}
 	body, err := leader.Read(answer)
-	if leader.IsStatus(err, http.StatusNotFound) {
-		return errNoAuditRoute
-	}
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func newIdentityRotate(o *cli.Options) *cobra.Command {
 		Long: `Retires the current key, signs with the next one, and publishes a new next key. Existing tokens stay valid. The masters also do
 this by themselves, after identity_key_lifetime.
 
-If the cluster has no keys yet, the command creates them. They are a shared document, so the masters can't go back to release 0.1.0 afterward.`,
+If the cluster has no keys yet, the command creates them.`,
 		Example: "  mezzo identity rotate",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return showIdentityKeys(o, cmd, &identity.Change{Rotate: true})
@@ -92,10 +92,7 @@ func fetchIdentityKeys(o *cli.Options, cmd *cobra.Command, change *identity.Chan
 		return listing, err
 	}
 	body, err := leader.Read(response)
-	switch {
-	case leader.IsStatus(err, http.StatusNotFound):
-		return listing, fmt.Errorf("the leading master signs no identity tokens, so upgrade the masters first: %w", err)
-	case err != nil:
+	if err != nil {
 		return listing, err
 	}
 	if err := json.Unmarshal(body, &listing); err != nil {

@@ -31,7 +31,7 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []fleet.Daem
 	apis := namedSchedulers()
 	named := len(apis) > 0
 	if !named {
-		apis, _ = schedulers.Listed(ctx) // older masters have no list
+		apis, _ = schedulers.Listed(ctx) // on error, guess
 	}
 	expected := len(apis) > 0
 	if !expected {

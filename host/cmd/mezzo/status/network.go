@@ -16,7 +16,7 @@ import (
 // readNetwork adds the cluster network's report, if there is one and the user may read it.
 func (s *clusterStatus) readNetwork(ctx context.Context, c *client.Client) error {
 	d, err := replica.Client{Masters: c.Client}.Get(ctx, document.Key{Owner: clusternet.Name, Name: clusternet.ReportName})
-	if leader.IsStatus(err, http.StatusForbidden) || leader.IsStatus(err, http.StatusNotFound) { // older masters have no documents
+	if leader.IsStatus(err, http.StatusForbidden) {
 		return nil
 	}
 	if err != nil || d.Version == 0 {
