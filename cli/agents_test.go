@@ -27,8 +27,8 @@ func TestAgentsFit(t *testing.T) {
 		AllocatedResources: []*mesos.Resource{some("cpus", 0.1), some("cpus", 0.2), some("mem", 131_072), some("disk", 500_000)},
 	}}).table(false)
 	for _, line := range strings.Split(table, "\n") {
-		if widthOf(line) > tableWidth {
-			t.Errorf("%d columns: %s", widthOf(line), line)
+		if table.Width(line) > tableWidth {
+			t.Errorf("%d columns: %s", table.Width(line), line)
 		}
 	}
 	for _, want := range []string{"ip-10-120-", " 10.120.133.207:5051 ", " 0.3/64 "} {

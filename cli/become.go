@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 )
 
@@ -13,7 +16,12 @@ func Become(program string, arguments []string) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("run %s: %w; all of Mezzo's programs must be in one folder", path, become(path, arguments))
+	err = become(path, arguments)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, exec.ErrNotFound) {
+		return fmt.Errorf("this command needs the program %s, which isn't in %s; run it on one of the cluster's machines, "+
+			"or install all of Mezzo's programs in one folder", program, filepath.Dir(path))
+	}
+	return fmt.Errorf("run %s: %w", path, err)
 }
 
 func programPath(program string) (string, error) {

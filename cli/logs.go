@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -58,9 +58,6 @@ func newLogs(o *Options) *cobra.Command {
 				return err
 			}
 			defer l.client.Close()
-			if cmd.Flags().Changed("ignore-interrupts") {
-				cmd.SetContext(context.WithoutCancel(cmd.Context()))
-			}
 			if err = l.run(cmd.Context(), a[0]); l.follow && cmd.Context().Err() != nil {
 				return nil //nolint:nilerr // Ctrl-C ends the output
 			}
@@ -75,8 +72,6 @@ func newLogs(o *Options) *cobra.Command {
 	f.IntVarP(&l.lines, "lines", "n", -1, "`NUMBER` of lines from the end of each file, or -1 for all")
 	f.StringVar(&l.file, "file", "stdout", "`FILE` in the sandbox to print")
 	f.StringVar(&l.framework, "framework", "", "`NAME` or ID of the task's framework, if several frameworks have a task with that name")
-	f.Bool("ignore-interrupts", false, "go on after Ctrl-C, so that mezzo-jobs can print the last output of a command that it stops")
-	f.Lookup("ignore-interrupts").Hidden = true
 	l.jobs.addFlags(l.cmd, o)
 	return l.cmd
 }

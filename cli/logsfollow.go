@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 )
 
 // notFollowedError means that the request to the scheduler failed before it returned any task.

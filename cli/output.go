@@ -11,14 +11,11 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/table"
 )
 
 // tableWidth is how wide a table may be, in characters, without -o wide.
 const tableWidth = 100
-
-// maxColumn is the maximum width of a column. Longer cells overflow it. Otherwise, a name that is megabytes long would pad every row to
-// that width.
-const maxColumn = 3 * tableWidth
 
 // Rows is the output of a command, as a table and as JSON.
 type Rows struct {
@@ -81,7 +78,7 @@ func (r Rows) table(wide bool) string {
 	return b.String()
 }
 
-// writeCells pads the cells itself, so that tables with 10,000 rows take little time.
+// writeCells writes the table, fitted to the terminal unless it's wide.
 func (r Rows) writeCells(b *strings.Builder, wide bool) {
 	shown := len(r.Header)
 	if !wide {
@@ -95,30 +92,14 @@ func (r Rows) writeCells(b *strings.Builder, wide bool) {
 		}
 		lines = append(lines, line)
 	}
-	widths := make([]int, shown)
-	for _, line := range lines {
-		for i, cell := range line {
-			widths[i] = max(widths[i], min(widthOf(cell), maxColumn))
-		}
-	}
+	widths := table.Widths(lines)
 	if !wide {
 		r.shorten(lines, widths)
 	}
 	if r.wrap && !wide {
 		lines = wrapLast(lines, widths)
 	}
-	for n, line := range lines {
-		gap := 0
-		for i, cell := range line {
-			if cell != "" {
-				b.WriteString(strings.Repeat(" ", gap))
-				b.WriteString(r.styled(n, i, cell))
-				gap = 0
-			}
-			gap += max(0, widths[i]-widthOf(cell)) + 2
-		}
-		b.WriteString("\n")
-	}
+	b.WriteString(table.Format(lines, widths, r.styled))
 }
 
 func (r Rows) styled(line, column int, cell string) string {
@@ -129,14 +110,6 @@ func (r Rows) styled(line, column int, cell string) string {
 		return r.colors.state(cell)
 	}
 	return cell
-}
-
-// widthOf returns how many columns of a terminal an escaped text takes.
-func widthOf(s string) int {
-	if plainASCII(s) {
-		return len(s)
-	}
-	return text.StringWidthWithoutEscSequences(s)
 }
 
 // shorten cuts cells of the columns in r.cut, widest column first, until the lines fit. It updates their widths.
@@ -160,7 +133,7 @@ func (r Rows) shorten(lines [][]string, widths []int) {
 	}
 	for _, line := range lines[1:] {
 		for i := range line {
-			if widthOf(line[i]) > widths[i] {
+			if table.Width(line[i]) > widths[i] {
 				line[i] = text.Snip(line[i], widths[i], "…")
 			}
 		}

@@ -41,7 +41,7 @@ func (a *app) newBuilds(l *loaded) *imageBuilds {
 }
 
 // sendFiles builds the jobs' images, and sends them along with the jobs' uploads. If a build fails, it sends nothing.
-func sendFiles(ctx context.Context, a *app, l *loaded, jobs []job.Spec) error {
+func (a *app) sendFiles(ctx context.Context, l *loaded, jobs []job.Spec) error {
 	builds := a.newBuilds(l)
 	defer builds.close()
 	if err := builds.build(ctx, jobs); err != nil {

@@ -28,7 +28,7 @@ func (a *app) newRollback() *cobra.Command {
 				return errors.New("--old-secrets is for one job; leave it out, or name a job")
 			}
 			if isGroup(args[0]) {
-				return rollBackGroup(ctx, a, args)
+				return a.rollBackGroup(ctx, args)
 			}
 			all, err := a.history(ctx, args[0])
 			if err != nil {
@@ -38,7 +38,7 @@ func (a *app) newRollback() *cobra.Command {
 			current := all[len(all)-1]
 			args = append(args, strconv.Itoa(cmp.Or(current.Previous, current.Number-1)))
 			query := url.Values{"version": {args[1]}, "old_secrets": {strconv.FormatBool(oldSecrets)}}
-			warnOfOthersRuns(ctx, a, args[:1])
+			a.warnOfOthersRuns(ctx, args[:1])
 			return a.change(ctx, "/v1/rollback/"+url.PathEscape(args[0])+"?"+query.Encode(), nil)
 		})
 	c.Flags().BoolVar(&oldSecrets, "old-secrets", false, "also bring back the values that the version's secrets had")
@@ -91,7 +91,7 @@ func (a *app) resubmit(ctx context.Context, name string, edit func(*job.Submissi
 	current := all[len(all)-1]
 	s := job.Submission{Jobs: []job.Spec{current.Spec}, Expect: map[string]int{name: current.Number}}
 	edit(&s)
-	warnOfOthersRuns(ctx, a, []string{name})
+	a.warnOfOthersRuns(ctx, []string{name})
 	return a.submit(ctx, s)
 }
 
@@ -102,7 +102,7 @@ func (a *app) newScale() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("the count must be a number, not %q", args[1])
 			}
-			warnOfOthersRuns(ctx, a, args[:1])
+			a.warnOfOthersRuns(ctx, args[:1])
 			return a.submit(ctx, job.Submission{Scale: map[string]int{args[0]: count}})
 		}))
 }
@@ -144,7 +144,7 @@ func (a *app) newSecret() *cobra.Command {
 		})
 	list := command("list", "List the names of the secrets", "mezzo job secret list", func(ctx context.Context, _ []string) error {
 		return fetch(ctx, a, "/v1/secrets", func(names []string) {
-			table("SECRET", names, func(name string) []any { return []any{name} })
+			printTable("SECRET", names, func(name string) []any { return []any{name} })
 		})
 	})
 	return group("secret", "Manage the team's secrets", a.waiting(set), remove, list)

@@ -2,16 +2,9 @@ package command
 
 import (
 	"context"
-	"os"
-	"slices"
-	"strings"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/tasklist"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 )
 
 // Cluster reaches tasks through the master. The program provides it, because a framework can't import the host's packages.
@@ -37,23 +30,4 @@ func (a *app) tunnel(ctx context.Context, instance, port string) (address string
 		return "", err
 	}
 	return a.cluster().Forward(ctx, task, port)
-}
-
-// loginFlags returns the command's flags for the masters' addresses and the user's credentials, to pass on to a child process.
-func loginFlags(cmd *cobra.Command, login *leader.Login) (args []string) {
-	cmd.Flags().Visit(func(f *pflag.Flag) {
-		switch {
-		case f.Name == "master": // this flag's Value doesn't store the addresses
-			args = append(args, "--master="+strings.Join(login.Masters, ","))
-		case cmd.InheritedFlags().Lookup(f.Name) != nil && !slices.Contains([]string{"scheduler", "team", "output"}, f.Name):
-			args = append(args, "--"+f.Name+"="+f.Value.String())
-		}
-	})
-	return args
-}
-
-// mezzoPath returns the path of this program.
-func mezzoPath() string {
-	self, _ := os.Executable() // it works on all supported systems
-	return self
 }

@@ -23,10 +23,10 @@ write to are read-only.
 
 Exits with the command's code, or with 125 if it couldn't run to its end. Ctrl-C stops the command.`
 
-func newExecOnce(a *app) *cobra.Command {
+func (a *app) newExecOnce() *cobra.Command {
 	c := command("exec-once JOB COMMAND...", "Run a command once, in a new container like a job's",
 		"mezzo job exec-once shop/web -- ./manage.py migrate", func(ctx context.Context, args []string) error {
-			spec, err := oneOffFor(ctx, a, args[0], args[1:])
+			spec, err := a.oneOffFor(ctx, args[0], args[1:])
 			if err != nil {
 				return exitError{exitNotRun, err}
 			}
@@ -57,7 +57,7 @@ func warnOfInput() {
 	}
 }
 
-func oneOffFor(ctx context.Context, a *app, name string, command []string) (job.Spec, error) {
+func (a *app) oneOffFor(ctx context.Context, name string, command []string) (job.Spec, error) {
 	var refusals map[string]string
 	s, statusErr := a.statusOf(ctx, name)
 	all, historyErr := a.history(ctx, name)

@@ -18,9 +18,9 @@ import (
 
 // fileStorage chooses a volume or a read-only copy for each file that a project mounts. A deployed job keeps its current
 // choice, so that an update neither loses written data nor adds a volume. A job that isn't allowed to have volumes gets copies.
-func fileStorage(ctx context.Context, a *app, l *loaded) map[compose.Mount]compose.Storage {
+func (a *app) fileStorage(ctx context.Context, l *loaded) map[compose.Mount]compose.Storage {
 	storage := map[compose.Mount]compose.Storage{}
-	denied := sync.OnceValue(func() []string { return deniedJobs(ctx, a, l, "volume") })
+	denied := sync.OnceValue(func() []string { return a.deniedJobs(ctx, l, "volume") })
 	for _, s := range l.Jobs {
 		files := slices.DeleteFunc(slices.Clone(s.Task.Uploads), func(up job.Upload) bool {
 			info, err := os.Stat(sourceOf(l.Dir, up))

@@ -63,7 +63,7 @@ func (a *app) stop(ctx context.Context, args []string, s job.Submission) (err er
 			return cmp.Or(failed, err)
 		}
 		s.Stop = names
-		warnOfOthersRuns(ctx, a, names)
+		a.warnOfOthersRuns(ctx, names)
 		if err = a.submit(ctx, s); !leader.IsStatus(err, http.StatusNotFound) {
 			return err
 		}
@@ -103,7 +103,7 @@ func (a *app) listGroup(ctx context.Context, group string, filter ownerFilter) e
 	}
 	return a.show(members, func() {
 		// Scripts take an address from the end of the line, so the ports must stay last.
-		table("JOB TYPE STATUS PORTS", members, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s), portsOf(s)} })
+		printTable("JOB TYPE STATUS PORTS", members, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s), portsOf(s)} })
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 
 type imageCommands struct{ *app }
 
-func newImage(a *app) *cobra.Command {
+func (a *app) newImage() *cobra.Command {
 	i := imageCommands{a}
 	push := command("push IMAGE [NAME]", "Send an image from this machine to the cluster",
 		"mezzo image push web:v2\nmezzo image push 4f1c0a9be2d3 tools/psql:17", i.push)
@@ -76,7 +76,7 @@ func (i imageCommands) list(ctx context.Context, _ []string) error {
 		return err
 	}
 	return i.show(stored, func() {
-		table("IMAGE DIGEST SIZE", stored.Tags, func(t job.ImageTag) []any {
+		printTable("IMAGE DIGEST SIZE", stored.Tags, func(t job.ImageTag) []any {
 			return []any{job.ImageHost + "/" + stored.Team + "/" + t.Name, fmt.Sprintf("%.19s", t.Digest), formatSize(t.Size)}
 		})
 		say("The team's images take %s of %s, including those that its jobs were built with.", formatSize(stored.Used), formatSize(stored.Quota))

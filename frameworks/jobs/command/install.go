@@ -67,7 +67,7 @@ func (i *installer) install(ctx context.Context, f *jobfile.File, name string) e
 	if monitoring {
 		i.client.UseTeam(team.Monitoring)
 	}
-	old, err := findInstalled(ctx, i.app, f, name, i.jobNames(f))
+	old, err := i.app.findInstalled(ctx, f, name, i.jobNames(f))
 	if err != nil && !(monitoring && leader.IsStatus(err, http.StatusForbidden)) { // its team may not exist yet
 		return err
 	}
@@ -218,6 +218,6 @@ func (i *installer) list(ctx context.Context) error {
 		}
 	}
 	return i.show(descriptions, func() {
-		table("PACKAGE DESCRIPTION", names, func(name string) []any { return []any{name, descriptions[name]} })
+		printTable("PACKAGE DESCRIPTION", names, func(name string) []any { return []any{name, descriptions[name]} })
 	})
 }

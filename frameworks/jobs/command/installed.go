@@ -33,7 +33,7 @@ type installed struct {
 }
 
 // findInstalled reads the jobs that installing a package would replace. They must be from that package.
-func findInstalled(ctx context.Context, a *app, f *jobfile.File, name string, jobs []string) (installed, error) {
+func (a *app) findInstalled(ctx context.Context, f *jobfile.File, name string, jobs []string) (installed, error) {
 	found, specs := installed{versions: map[string]int{}}, make([]*job.Spec, len(jobs))
 	for n, jobName := range jobs {
 		found.versions[jobName] = 0

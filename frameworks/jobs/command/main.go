@@ -63,7 +63,7 @@ func Main(daemon Daemon, newCluster func(masters *leader.Client) Cluster) {
 	root := a.newRoot()
 	jobs := a.newJob()
 	jobs.AddCommand(a.newScheduler(daemon))
-	root.AddCommand(jobs, a.newInstall(), newImage(a), a.newQueue(), newWorkspace(a))
+	root.AddCommand(jobs, a.newInstall(), a.newImage(), a.newQueue(), a.newWorkspace())
 	a.execute(root)
 }
 
@@ -137,9 +137,9 @@ func (a *app) newRoot() *cobra.Command {
 
 func (a *app) newJob() *cobra.Command {
 	jobs := group("job", jobSummary, a.newPlan(), a.newRun(), a.newConvert(), a.newDispatch(),
-		newExecOnce(a), a.newStatus(), a.newHistory(), a.newRollback(),
+		a.newExecOnce(), a.newStatus(), a.newHistory(), a.newRollback(),
 		a.newPromote(), a.newScale(), a.newRestart(), a.newStop(), a.newAbandon(), a.newVolume(), a.newSecret(), a.newProxy(),
-		newPreviewName(a))
+		a.newPreviewName())
 	jobs.Long, jobs.Example = jobHelp, "  mezzo job plan web.hcl\n  mezzo job run web.hcl\n  mezzo job status web"
 	return jobs
 }

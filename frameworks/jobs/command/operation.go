@@ -62,7 +62,7 @@ func (a *app) newVolumeMove() *cobra.Command {
 	return c
 }
 
-func newVolumeAdopt(a *app) *cobra.Command {
+func (a *app) newVolumeAdopt() *cobra.Command {
 	r := &job.VolumeRequest{Kind: job.AdoptVolume}
 	c := a.operationCommand(r, "Give a volume's jobs the copy that a machine already has", "mezzo job volume adopt web_db --to agent2")
 	c.Use = "adopt NAME"
@@ -199,12 +199,12 @@ func (a *app) reportReplacement(ctx context.Context, o job.Operation) {
 		}
 	}
 	if o.Kind != job.MoveVolume && len(jobs) > 0 {
-		reportOutdated(ctx, a, job.GroupOf(jobs[0]))
+		a.reportOutdated(ctx, job.GroupOf(jobs[0]))
 	}
 }
 
 // reportOutdated names the migrations of a group that have to run again, because a volume now has other data.
-func reportOutdated(ctx context.Context, a *app, group string) {
+func (a *app) reportOutdated(ctx context.Context, group string) {
 	all, _ := a.jobsBelow(ctx, group) // it's only advice
 	for _, s := range all {
 		if s.Outdated && group != "" {

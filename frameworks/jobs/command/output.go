@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"text/tabwriter"
 	"time"
 	"unicode"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/table"
 )
 
 // printable keeps the texts of tasks and catalogs from controlling the terminal.
@@ -47,24 +47,20 @@ func fetch[T any](ctx context.Context, a *app, path string, plain func(T)) error
 	return a.show(answer, func() { plain(answer) })
 }
 
-// table prints a row for each item, or nothing.
-func table[T any](header string, items []T, row func(T) []any) {
+// printTable prints a row for each item, or nothing.
+func printTable[T any](header string, items []T, row func(T) []any) {
 	if len(items) == 0 {
 		return
 	}
-	var text strings.Builder
-	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, strings.ReplaceAll(header, " ", "\t"))
+	lines := [][]string{strings.Fields(header)}
 	for _, item := range items {
+		var line []string
 		for _, cell := range row(item) {
-			fmt.Fprint(w, strings.ReplaceAll(printable(fmt.Sprint(cell)), "\n", " "), "\t")
+			line = append(line, strings.ReplaceAll(printable(fmt.Sprint(cell)), "\n", " "))
 		}
-		fmt.Fprintln(w)
+		lines = append(lines, line)
 	}
-	w.Flush()
-	for line := range strings.Lines(text.String()) {
-		fmt.Println(strings.TrimRight(line, " \n"))
-	}
+	fmt.Print(table.Plain(lines))
 }
 
 func clock(t time.Time) string {

@@ -36,7 +36,7 @@ func (f *ownerFilter) apply(all []api.Status) []api.Status {
 
 // othersRuns checks the named jobs, and returns the batch jobs that another person is running. It ignores errors, because
 // a user may be allowed to run jobs but not to view them. Any other problem will show up when the jobs are submitted.
-func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
+func (a *app) othersRuns(ctx context.Context, names []string) []api.Status {
 	var all []api.Status
 	if len(names) == 1 { // fetch just this job, so that a script that submits jobs one by one doesn't list all jobs each time
 		all = make([]api.Status, 1)
@@ -50,8 +50,8 @@ func othersRuns(ctx context.Context, a *app, names []string) []api.Status {
 	})
 }
 
-func warnOfOthersRuns(ctx context.Context, a *app, names []string) {
-	for _, s := range othersRuns(ctx, a, names) {
+func (a *app) warnOfOthersRuns(ctx context.Context, names []string) {
+	for _, s := range a.othersRuns(ctx, names) {
 		warnOfRun(s)
 	}
 }
@@ -62,7 +62,7 @@ func warnOfRun(s api.Status) {
 
 // guardOthersRuns returns an error if a submission would end another person's run. It just warns if force is set or if
 // the job is probably shared on purpose. Cron jobs, jobs in a group and jobs that a deployer submits all count as shared.
-func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, force bool) error {
+func (a *app) guardOthersRuns(ctx context.Context, submission job.Submission, force bool) error {
 	var names []string
 	migrations := migrationsOf(submission)
 	for _, spec := range submission.Jobs {
@@ -70,29 +70,29 @@ func guardOthersRuns(ctx context.Context, a *app, submission job.Submission, for
 			names = append(names, spec.Name)
 		}
 	}
-	for _, s := range othersRuns(ctx, a, names) {
+	for _, s := range a.othersRuns(ctx, names) {
 		switch {
 		case s.Person != "": // this is a personal job, so the scheduler does its own access check, which --force can't override
-		case force || !s.NextRun.IsZero() || strings.Contains(s.Name, "/") || isDeployer(ctx, a, s.Name):
+		case force || !s.NextRun.IsZero() || strings.Contains(s.Name, "/") || a.isDeployer(ctx, s.Name):
 			warnOfRun(s)
-		case isUnchanged(ctx, a, submission, s.Name): // an unchanged job's run continues
+		case a.isUnchanged(ctx, submission, s.Name): // an unchanged job's run continues
 		default:
 			return fmt.Errorf("%s has started job %s, and its run hasn't ended; give your job another name, or pass --force to replace that run",
 				s.Owner, s.Name)
 		}
 	}
-	warnOfOthersRuns(ctx, a, submission.Stop)
+	a.warnOfOthersRuns(ctx, submission.Stop)
 	return nil
 }
 
-func isUnchanged(ctx context.Context, a *app, submission job.Submission, name string) bool {
+func (a *app) isUnchanged(ctx context.Context, submission job.Submission, name string) bool {
 	var plans []job.Plan
 	_ = a.client.Post(ctx, "/v1/plan", submission, &plans) // if the request fails, the job counts as changed
 	return slices.ContainsFunc(plans, func(p job.Plan) bool { return p.Job == name && len(p.Changes) == 0 })
 }
 
 // isDeployer guesses whether the caller is a deployer rather than a member. A caller who may not stop the job counts as a deployer.
-func isDeployer(ctx context.Context, a *app, name string) bool {
+func (a *app) isDeployer(ctx context.Context, name string) bool {
 	var refusals map[string]string
 	return a.client.Get(ctx, "/v1/refusals/"+url.PathEscape(name), &refusals) == nil && refusals["stop"] != ""
 }

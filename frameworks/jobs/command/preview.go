@@ -18,12 +18,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-func newPreviewName(a *app) *cobra.Command {
+func (a *app) newPreviewName() *cobra.Command {
 	c := command("preview-name PROJECT NAME", "Print the group of a project's preview",
 		"mezzo job preview-name shop pr-12\nmezzo job stop --purge --volumes \"$(mezzo job preview-name shop pr-12)/\"",
 		func(ctx context.Context, args []string) error {
 			project := compose.GroupName(args[0])
-			short, long, err := readPreviews(ctx, a, project, compose.GroupName(args[1]))
+			short, long, err := a.readPreviews(ctx, project, compose.GroupName(args[1]))
 			if err != nil {
 				return err
 			}
@@ -59,7 +59,7 @@ func (p *storedPreview) isForeign(l *loaded) bool {
 }
 
 // readPreviews returns the two groups that a project's preview can be in: the one with its name, and the one for a clash.
-func readPreviews(ctx context.Context, a *app, project, name string) (short, long *storedPreview, _ error) {
+func (a *app) readPreviews(ctx context.Context, project, name string) (short, long *storedPreview, _ error) {
 	short, long = &storedPreview{group: name}, &storedPreview{group: compose.LongPreviewName(name, project)}
 	all, err := a.jobsBelow(ctx, "")
 	if err != nil && !leader.IsStatus(err, http.StatusForbidden) { // a user may be allowed to run jobs but not to list them
@@ -92,15 +92,15 @@ func (p *storedPreview) read(ctx context.Context, a *app, all []api.Status) erro
 
 // placePreview decides whether a project is a preview, and in which group. It updates options, and translates the project again.
 // If mayGuess is false, the user has asked for a preview.
-func placePreview(ctx context.Context, a *app, options *compose.Options, l *loaded, mayGuess bool) (*loaded, error) {
+func (a *app) placePreview(ctx context.Context, options *compose.Options, l *loaded, mayGuess bool) (*loaded, error) {
 	project := l.Project
-	chosen, long, err := readPreviews(ctx, a, project.Original, project.Name)
+	chosen, long, err := a.readPreviews(ctx, project.Original, project.Name)
 	if err != nil {
 		return nil, err
 	}
 	hasLongName := long.project == project.Original
 	if mayGuess && !hasLongName {
-		if preview, err := isPreview(ctx, a, *options, project); !preview {
+		if preview, err := a.isPreview(ctx, *options, project); !preview {
 			return l, err
 		}
 	}
@@ -121,7 +121,7 @@ func placePreview(ctx context.Context, a *app, options *compose.Options, l *load
 }
 
 // isPreview asks the scheduler whether a project that the user has renamed is a preview copy.
-func isPreview(ctx context.Context, a *app, options compose.Options, renamed *compose.Project) (preview bool, _ error) {
+func (a *app) isPreview(ctx context.Context, options compose.Options, renamed *compose.Project) (preview bool, _ error) {
 	options.Name = ""
 	original, err := compose.Load(ctx, options)
 	if err != nil || original.Name == renamed.Name {

@@ -123,7 +123,7 @@ func (a *app) waitingFrameworks(ctx context.Context) (all []waitingFramework, _ 
 }
 
 func (r *queueReport) print(now time.Time) {
-	table("TEAM PLACE JOB PRIORITY NEEDS WAITED START OWNER WHY", r.Jobs, func(j api.QueuedJob) []any {
+	printTable("TEAM PLACE JOB PRIORITY NEEDS WAITED START OWNER WHY", r.Jobs, func(j api.QueuedJob) []any {
 		d, place := j.Demand, "-"
 		if j.Position > 0 {
 			place = strconv.Itoa(j.Position)
@@ -139,7 +139,7 @@ func (r *queueReport) print(now time.Time) {
 	if len(r.Jobs) > 0 && len(r.Frameworks) > 0 {
 		say("")
 	}
-	table("ROLE FRAMEWORK NEEDS KEPT WAITED START WHY", r.Frameworks, func(f waitingFramework) []any {
+	printTable("ROLE FRAMEWORK NEEDS KEPT WAITED START WHY", r.Frameworks, func(f waitingFramework) []any {
 		return []any{f.Role, cmp.Or(f.Name, f.Framework), amountsText(f.Wants), amountsText(f.Kept), timeSpan(now.Sub(f.Since)), startText(f.Until, now), f.Text}
 	})
 	if len(r.Jobs)+len(r.Frameworks) == 0 {

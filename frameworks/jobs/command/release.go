@@ -17,7 +17,7 @@ import (
 )
 
 // release submits the jobs of some files. If they are in one group, they become its next release. dir is the files' folder.
-func release(ctx context.Context, a *app, dir string, s job.Submission) error {
+func (a *app) release(ctx context.Context, dir string, s job.Submission) error {
 	query := url.Values{"release": {"true"}}
 	if job.GroupOf(s.Jobs[0].Name) != "" {
 		query.Set("commit", commitOf(ctx, dir))
@@ -38,7 +38,7 @@ func releasesPath(group string) string {
 }
 
 // rollBackGroup goes back to the release that the arguments name, as in "shop/ 7", or else to the good one before.
-func rollBackGroup(ctx context.Context, a *app, args []string) error {
+func (a *app) rollBackGroup(ctx context.Context, args []string) error {
 	var h api.History
 	if err := a.client.Get(ctx, releasesPath(args[0]), &h); err != nil {
 		return err
@@ -47,9 +47,9 @@ func rollBackGroup(ctx context.Context, a *app, args []string) error {
 	return a.change(ctx, releasesPath(args[0])+"?back_to="+url.QueryEscape(args[1]), nil)
 }
 
-func listReleases(ctx context.Context, a *app, group string) error {
+func (a *app) listReleases(ctx context.Context, group string) error {
 	return fetch(ctx, a, releasesPath(group), func(h api.History) {
-		table("RELEASE TIME BY COMMIT RESULT", h.Releases, func(r *job.Release) []any {
+		printTable("RELEASE TIME BY COMMIT RESULT", h.Releases, func(r *job.Release) []any {
 			result := resultOf(r)
 			if r.Number == h.Current {
 				result = "current; " + result
@@ -102,7 +102,7 @@ type releaseWatch struct {
 // followRelease shows the progress of a release until it has ended or waits for promotion. It then follows the runs of the batch jobs
 // that aren't migrations, the unchanged services that are down, and the other jobs that restart, as for a secret. The release's result
 // doesn't cover those.
-func followRelease(ctx context.Context, a *app, s job.Submission, receipt job.Receipt) error {
+func (a *app) followRelease(ctx context.Context, s job.Submission, receipt job.Receipt) error {
 	w := &releaseWatch{watch: newWatch(a, goalsOf(s, receipt)), id: receipt.Release, batch: map[string]bool{}}
 	if a.detach {
 		err := a.follow(ctx, w.goals)

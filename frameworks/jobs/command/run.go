@@ -74,11 +74,11 @@ func (a *app) prepare(ctx context.Context, d *deployment, paths []string) (*load
 
 // deniesLimits reports whether the policies would deny some jobs for a memory limit above their request.
 func (a *app) deniesLimits(ctx context.Context, l *loaded) bool {
-	return len(deniedJobs(ctx, a, l, "limit for mem")) > 0
+	return len(a.deniedJobs(ctx, l, "limit for mem")) > 0
 }
 
 // deniedJobs returns the jobs that the policies would deny for a reason that contains some words.
-func deniedJobs(ctx context.Context, a *app, l *loaded, words string) (names []string) {
+func (a *app) deniedJobs(ctx context.Context, l *loaded, words string) (names []string) {
 	s := l.submission()
 	s.Jobs = slices.Clone(s.Jobs)
 	for n := range s.Jobs {
@@ -107,14 +107,14 @@ func (a *app) newRun() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := sendFiles(ctx, a, l, s.Jobs); err != nil {
+			if err := a.sendFiles(ctx, l, s.Jobs); err != nil {
 				return err
 			}
-			if err := guardOthersRuns(ctx, a, s, force); err != nil {
+			if err := a.guardOthersRuns(ctx, s, force); err != nil {
 				return err
 			}
 			s.Force = force
-			if err := release(ctx, a, l.Dir, s); err != nil {
+			if err := a.release(ctx, l.Dir, s); err != nil {
 				return err
 			}
 			a.printPorts(ctx, l.Jobs)

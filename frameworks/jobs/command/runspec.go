@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/jobtask"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 

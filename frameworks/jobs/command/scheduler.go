@@ -42,7 +42,7 @@ func (a *app) backup(ctx context.Context, args []string) error {
 
 func (a *app) members(ctx context.Context, _ []string) error {
 	return fetch(ctx, a, "/v1/members", func(all []schedulers.Member) {
-		table("ADDRESS ROLE PROBLEM", all, func(m schedulers.Member) []any {
+		printTable("ADDRESS ROLE PROBLEM", all, func(m schedulers.Member) []any {
 			if m.Leaving {
 				m.Role += ", leaving"
 			}

@@ -122,10 +122,10 @@ func (s *source) loadCompose(ctx context.Context, files []*input) (*loaded, erro
 	}
 	l, err := translate(ctx, options)
 	if mayGuess := options.Name != "" && !s.preview.Changed; err == nil && s.app != nil && (mayGuess || options.Preview) {
-		l, err = placePreview(ctx, s.app, &options, l, mayGuess)
+		l, err = s.app.placePreview(ctx, &options, l, mayGuess)
 	}
 	if err == nil && s.app != nil {
-		if options.Storage = fileStorage(ctx, s.app, l); len(options.Storage) > 0 {
+		if options.Storage = s.app.fileStorage(ctx, l); len(options.Storage) > 0 {
 			l, err = translate(ctx, options)
 		}
 	}

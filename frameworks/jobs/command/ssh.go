@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/sshmount"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
@@ -28,13 +28,13 @@ const sshEntry = `Host %s
   ServerAliveInterval 30
 `
 
-func newSSHConfig(a *app) (c *cobra.Command) {
-	c = command("ssh-config", "Add your workspace to ~/.ssh/config, for ssh, scp, rsync and editors",
+func (a *app) newSSHConfig() *cobra.Command {
+	c := command("ssh-config", "Add your workspace to ~/.ssh/config, for ssh, scp, rsync and editors",
 		"mezzo workspace ssh-config\nmezzo workspace ssh-config --team speech", func(ctx context.Context, _ []string) error {
-			if _, err := chosenWorkspace(ctx, a, c, nil); err != nil {
+			if _, err := a.chosenWorkspace(ctx, nil); err != nil {
 				return err
 			}
-			host, proxy := sshHost(a)
+			host, proxy := a.sshHost()
 			if err := installSSHEntry(host, fmt.Sprintf(sshEntry, host, quoteProxyCommand(runtime.GOOS, proxy))); err != nil {
 				return fmt.Errorf("write the configuration of ssh: %w", err)
 			}
@@ -46,8 +46,9 @@ func newSSHConfig(a *app) (c *cobra.Command) {
 
 // sshHost returns a workspace's host name and its ProxyCommand. Editors run that command in another folder, without the shell's
 // variables, and perhaps after the user has logged in to another cluster. So the command spells out every path and login setting.
-func sshHost(a *app) (host string, proxy []string) {
-	proxy = []string{mezzoPath(), "workspace", "ssh-proxy"}
+func (a *app) sshHost() (host string, proxy []string) {
+	self, _ := os.Executable() // it works on all supported systems
+	proxy = []string{self, "workspace", "ssh-proxy"}
 	add := func(flag, value string) {
 		if value == "" {
 			return
@@ -114,9 +115,9 @@ var sshScript = useEntrypoint + `server=$MESOS_SANDBOX/` + sshmount.File + `
 if [ -x "$server" ]; then "$server"; exit; fi
 echo "mezzo: this workspace has no SSH server; once an operator has upgraded its agent, stop the workspace and connect again" >&2`
 
-func newSSHProxy(a *app) (c *cobra.Command) {
-	c = command("ssh-proxy", "Connect ssh to your workspace, as its ProxyCommand", "", func(ctx context.Context, _ []string) error {
-		w, err := myWorkspace(ctx, a, c)
+func (a *app) newSSHProxy() *cobra.Command {
+	c := command("ssh-proxy", "Connect ssh to your workspace, as its ProxyCommand", "", func(ctx context.Context, _ []string) error {
+		w, err := a.myWorkspace(ctx)
 		if err != nil {
 			return err
 		}
@@ -124,13 +125,11 @@ func newSSHProxy(a *app) (c *cobra.Command) {
 		if err != nil {
 			return err
 		}
-		server := w.exec(s, []string{"--interactive"}, "/bin/sh", "-c", sshScript)
-		server.Stdin, server.Stdout, server.Stderr = os.Stdin, os.Stdout, os.Stderr
-		err = server.Run()
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok { // `mezzo exec` has already printed the reason
-			return exitError{code: exit.ExitCode()}
+		server := jobtask.Command{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}
+		if code := w.runScript(ctx, s, sshScript, server); code != 0 {
+			return exitError{code: code}
 		}
-		return err
+		return nil
 	})
 	c.Hidden = true
 	return c

@@ -50,7 +50,7 @@ func (a *app) list(ctx context.Context, filter ownerFilter) error {
 			say("No jobs. Start one with `mezzo job run FILE` or `mezzo install NAME`.")
 			a.mentionTeams(ctx)
 		}
-		table("JOB TYPE STATUS OWNER", all, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s), s.Owner} })
+		printTable("JOB TYPE STATUS OWNER", all, func(s api.Status) []any { return []any{s.Name, s.Type, listedSummary(s), s.Owner} })
 	})
 }
 
@@ -100,7 +100,7 @@ func (a *app) printStatus(s api.Status) {
 		}
 		say("Last failure: %s at %s: %s", f.ID, when, job.OneLine(f.Message))
 	}
-	table("\nRUN VERSION STATE STARTED ENDED MESSAGE", s.Runs, func(r job.Run) []any {
+	printTable("\nRUN VERSION STATE STARTED ENDED MESSAGE", s.Runs, func(r job.Run) []any {
 		return []any{r.Number, r.Version, r.Phase, clock(r.Started), clock(r.Ended), job.OneLine(r.Message)}
 	})
 	if a.output == "wide" {
@@ -108,7 +108,7 @@ func (a *app) printStatus(s api.Status) {
 	} else if s.Type == job.Batch {
 		s.Instances = append(s.LatestEnded(), s.Instances...)
 	}
-	table("\nINSTANCE INDEX VERSION STATE ADDRESS SINCE REPLACED MESSAGE", s.Instances, func(i *job.Instance) []any {
+	printTable("\nINSTANCE INDEX VERSION STATE ADDRESS SINCE REPLACED MESSAGE", s.Instances, func(i *job.Instance) []any {
 		address := i.Host
 		if ports := i.PublishedPorts(); len(ports) > 0 {
 			address = i.AddressOf(ports[0])
@@ -120,7 +120,7 @@ func (a *app) printStatus(s api.Status) {
 		return []any{i.ID, i.Index, i.Version, state, address, clock(i.Since), i.Replaced, job.OneLine(i.Message)}
 	})
 	parts, _ := job.Split(s.Instances, func(i *job.Instance) bool { return i.Phase.Active() && i.GPU.Holder != "" })
-	table("\nINSTANCE GPU HOLDER", parts, func(i *job.Instance) []any { return []any{i.ID, i.GPU.Fraction, i.GPU.Holder} })
+	printTable("\nINSTANCE GPU HOLDER", parts, func(i *job.Instance) []any { return []any{i.ID, i.GPU.Fraction, i.GPU.Holder} })
 	printTasks(s)
 }
 
@@ -242,7 +242,7 @@ func (a *app) newHistory() *cobra.Command {
 		"mezzo job history web\nmezzo job history web -o json    # with all settings\nmezzo job history shop/          # a group's releases",
 		func(ctx context.Context, args []string) error {
 			if isGroup(args[0]) {
-				return listReleases(ctx, a, args[0])
+				return a.listReleases(ctx, args[0])
 			}
 			return fetch(ctx, a, "/v1/history/"+url.PathEscape(args[0]), func(all []api.Revision) {
 				for _, v := range all {

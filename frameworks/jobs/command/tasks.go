@@ -19,7 +19,7 @@ func printTasks(s api.Status) {
 			rows = append(rows, []any{i.TaskID(c.Name), cmp.Or(c.Lifecycle, "main"), stateOfTask(c), clock(c.Since)})
 		}
 	}
-	table("\nTASK LIFECYCLE STATE SINCE", rows, func(row []any) []any { return row })
+	printTable("\nTASK LIFECYCLE STATE SINCE", rows, func(row []any) []any { return row })
 }
 
 func stateOfTask(c job.ContainerState) string {

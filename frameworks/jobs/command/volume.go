@@ -16,7 +16,7 @@ import (
 func (a *app) newVolume() *cobra.Command {
 	c := group("volume", "List, back up, restore, grow and move the team's local volumes",
 		a.newVolumeList(), a.newVolumeBackup(), a.newVolumeRestore(),
-		a.newVolumeMove(), a.newVolumeExport(), a.newVolumeImport(), newVolumeAdopt(a), newVolumeGrow(a),
+		a.newVolumeMove(), a.newVolumeExport(), a.newVolumeImport(), a.newVolumeAdopt(), a.newVolumeGrow(),
 		a.newVolumeCancel(), a.newVolumeDelete())
 	c.Example = "  mezzo job volume list\n  mezzo job volume backup web_db\n  mezzo job volume move web_db --to agent2"
 	return c
@@ -75,7 +75,7 @@ func (a *app) showVolume(all []job.VolumeStatus, name string) error {
 }
 
 func printVolumes(all []job.VolumeStatus) {
-	table("VOLUME JOBS MACHINE USED LAST-BACKUP NOTE", all, func(v job.VolumeStatus) []any {
+	printTable("VOLUME JOBS MACHINE USED LAST-BACKUP NOTE", all, func(v job.VolumeStatus) []any {
 		return []any{v.Name, cmp.Or(strings.Join(v.Jobs, ","), "-"), v.Host, fullness(v), lastBackup(v.Backups), volumeNote(v)}
 	})
 }
@@ -94,7 +94,7 @@ func printVolumeDetails(v job.VolumeStatus) {
 	if o := v.Operation; o != nil {
 		say("Latest operation: %s", describeOperation(*o))
 	}
-	table("\nSNAPSHOT TIME", v.Backups.Snapshots, func(s job.Snapshot) []any { return []any{s.ID, clock(s.Time)} })
+	printTable("\nSNAPSHOT TIME", v.Backups.Snapshots, func(s job.Snapshot) []any { return []any{s.ID, clock(s.Time)} })
 	if len(v.Backups.Snapshots) > 0 {
 		say("\nTo restore one: mezzo job volume restore %s --snapshot SNAPSHOT", v.Name)
 	}
@@ -134,7 +134,7 @@ func volumeNote(v job.VolumeStatus) string {
 	return strings.Join(parts, "; ")
 }
 
-func newVolumeGrow(a *app) *cobra.Command {
+func (a *app) newVolumeGrow() *cobra.Command {
 	r := &job.VolumeRequest{Kind: job.GrowVolume}
 	c := a.operationCommand(r, "Give a volume a larger size", "mezzo job volume grow web_db 50GiB")
 	c.Use = "grow NAME SIZE"

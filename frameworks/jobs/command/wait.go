@@ -47,7 +47,7 @@ func (a *app) change(ctx context.Context, path string, body any) error {
 	}
 	s, _ := body.(job.Submission)
 	if r.Release.Number != 0 {
-		return followRelease(ctx, a, s, r)
+		return a.followRelease(ctx, s, r)
 	}
 	return a.follow(ctx, goalsOf(s, r))
 }

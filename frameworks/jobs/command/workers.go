@@ -23,7 +23,7 @@ func (a *app) printDispatches(ctx context.Context, s api.Status) {
 		all = append(all, some...)
 	}
 	all = slices.DeleteFunc(all, func(d job.DispatchStatus) bool { return d.State == job.DispatchEnded && a.output != "wide" })
-	table("\nDISPATCH STATE ADDRESS MESSAGE", all, func(d job.DispatchStatus) []any {
+	printTable("\nDISPATCH STATE ADDRESS MESSAGE", all, func(d job.DispatchStatus) []any {
 		return []any{d.Job, string(d.State) + marksOf(d.Borrowing, d.Idle), d.Address, job.OneLine(d.Message)}
 	})
 }

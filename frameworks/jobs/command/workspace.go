@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 
@@ -14,14 +13,15 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 var errNoWorkspace = errors.New("you have no workspace in this team; to create one: mezzo workspace start --image IMAGE")
 
-func newWorkspace(a *app) *cobra.Command {
+func (a *app) newWorkspace() *cobra.Command {
 	c := group("workspace", "Work in a container of your own, with a home folder that stays",
-		newWorkspaceStart(a), newWorkspaceList(a), newWorkspaceStop(a), newWorkspaceDelete(a), newSSHConfig(a), newSSHProxy(a))
+		a.newWorkspaceStart(), a.newWorkspaceList(), a.newWorkspaceStop(), a.newWorkspaceDelete(), a.newSSHConfig(), a.newSSHProxy())
 	c.Example = "  mezzo workspace start --gpus 1 --image pytorch/pytorch\n  mezzo workspace list\n  mezzo workspace stop"
 	return c
 }
@@ -31,22 +31,20 @@ type workspace struct {
 	app *app
 	// name is the job's name. It's also the home volume's name, without the team's prefix.
 	person, name string
-	// login holds the flags for the masters' addresses and the user's credentials.
-	login []string
 }
 
 // myWorkspace returns the caller's workspace, which may not exist yet.
-func myWorkspace(ctx context.Context, a *app, cmd *cobra.Command) (workspace, error) {
+func (a *app) myWorkspace(ctx context.Context) (workspace, error) {
 	var caller struct {
 		Principal string `json:"principal"`
 	}
 	err := a.client.Get(ctx, "/v1/teams", &caller)
-	return workspace{app: a, person: caller.Principal, name: job.WorkspaceName(caller.Principal), login: loginFlags(cmd, a.login)}, err
+	return workspace{app: a, person: caller.Principal, name: job.WorkspaceName(caller.Principal)}, err
 }
 
 // chosenWorkspace returns the workspace of the person named in args, or else the caller's. It fails if the workspace doesn't exist.
-func chosenWorkspace(ctx context.Context, a *app, cmd *cobra.Command, args []string) (workspace, error) {
-	w, err := myWorkspace(ctx, a, cmd)
+func (a *app) chosenWorkspace(ctx context.Context, args []string) (workspace, error) {
+	w, err := a.myWorkspace(ctx)
 	if err != nil {
 		return w, err
 	}
@@ -80,11 +78,10 @@ func (w workspace) notPrivate() error {
 		"upgrade the schedulers, and remove the job with: mezzo job stop --purge %[1]s", w.name)
 }
 
-// exec returns a `mezzo exec` process that runs a command in the workspace. The status s must have a running instance.
-func (w workspace) exec(s api.Status, flags []string, command ...string) *exec.Cmd {
-	task := []string{"--framework=" + s.Framework, runningIn(s).ID, "--"}
-	// No context is needed, because `mezzo exec` gets Ctrl-C itself and passes it on.
-	return exec.Command(mezzoPath(), slices.Concat([]string{"exec"}, flags, w.login, task, command)...) //nolint:gosec,noctx // our own CLI
+// runScript runs a shell script with the streams of c, and returns its exit code. The status s must have a running instance.
+func (w workspace) runScript(ctx context.Context, s api.Status, script string, c jobtask.Command) (code int) {
+	c.Arguments = []string{"/bin/sh", "-c", script}
+	return w.app.cluster().Exec(ctx, jobtask.Task{ID: runningIn(s).ID, Framework: s.Framework}, c)
 }
 
 func runningIn(s api.Status) *job.Instance {
@@ -114,7 +111,7 @@ func workspaceState(s api.Status) string {
 	}
 }
 
-func newWorkspaceList(a *app) *cobra.Command {
+func (a *app) newWorkspaceList() *cobra.Command {
 	return command("list", "List the team's workspaces", "mezzo workspace list", func(ctx context.Context, _ []string) (err error) {
 		var all []api.Status
 		if err := a.client.Get(ctx, "/v1/jobs", &all); err != nil {
@@ -130,15 +127,15 @@ func newWorkspaceList(a *app) *cobra.Command {
 			if len(all) == 0 {
 				say("No workspaces. Start one with `mezzo workspace start --image IMAGE`.")
 			}
-			table("PERSON JOB STATE", all, func(s api.Status) []any { return []any{s.Person, s.Name, workspaceState(s)} })
+			printTable("PERSON JOB STATE", all, func(s api.Status) []any { return []any{s.Person, s.Name, workspaceState(s)} })
 		})
 	})
 }
 
-func newWorkspaceStop(a *app) (c *cobra.Command) {
-	c = command("stop [PERSON]", "Stop your workspace, and keep its home folder",
+func (a *app) newWorkspaceStop() *cobra.Command {
+	c := command("stop [PERSON]", "Stop your workspace, and keep its home folder",
 		"mezzo workspace stop\nmezzo workspace stop bob    # as an owner of the team", func(ctx context.Context, args []string) error {
-			w, err := chosenWorkspace(ctx, a, c, args)
+			w, err := a.chosenWorkspace(ctx, args)
 			if err != nil {
 				return err
 			}
@@ -147,12 +144,12 @@ func newWorkspaceStop(a *app) (c *cobra.Command) {
 	return c
 }
 
-func newWorkspaceDelete(a *app) (c *cobra.Command) {
+func (a *app) newWorkspaceDelete() *cobra.Command {
 	var confirmed bool
-	c = command("delete [PERSON]", "Delete your workspace, with its home folder",
+	c := command("delete [PERSON]", "Delete your workspace, with its home folder",
 		"mezzo workspace delete --yes\nmezzo workspace delete bob --yes    # as an owner of the team",
 		func(ctx context.Context, args []string) error {
-			w, err := chosenWorkspace(ctx, a, c, args)
+			w, err := a.chosenWorkspace(ctx, args)
 			if err != nil {
 				return err
 			}

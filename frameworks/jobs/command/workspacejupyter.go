@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -46,18 +47,17 @@ echo "$token"
 
 // serveJupyter starts JupyterLab, and forwards its port until the user presses Ctrl-C or the workspace stops.
 func (w workspace) serveJupyter(ctx context.Context, s api.Status) error {
-	starter := w.exec(s, []string{"-i"}, "/bin/sh", "-c", jupyterScript)
-	starter.Stdin, starter.Stderr = strings.NewReader(rand.Text()), os.Stderr
-	token, err := starter.Output()
-	if err != nil {
-		return fmt.Errorf("JupyterLab didn't start (%w); your workspace keeps running until `mezzo workspace stop`", err)
+	var token strings.Builder
+	starter := jobtask.Command{In: strings.NewReader(rand.Text()), Out: &token, Err: os.Stderr}
+	if code := w.runScript(ctx, s, jupyterScript, starter); code != 0 {
+		return fmt.Errorf("JupyterLab didn't start (exit status %d); your workspace keeps running until `mezzo workspace stop`", code)
 	}
 	address, err := w.app.tunnel(ctx, runningIn(s).ID, jupyterPort)
 	if err != nil {
 		return err
 	}
 	warn("Open this link. It works until you press Ctrl-C, after which JupyterLab keeps running.")
-	say("http://%s/lab?token=%s", address, strings.TrimSpace(string(token)))
+	say("http://%s/lab?token=%s", address, strings.TrimSpace(token.String()))
 	return w.watch(ctx, s)
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 
 	"github.com/moby/term"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 )
 
 const workspaceStartHelp = `. If it's already running, this only opens
@@ -30,12 +30,12 @@ var shellScript = useEntrypoint + `command -v bash >/dev/null && exec bash; exec
 // confirmScript fails unless the workspace can keep running. It prints why the image's entrypoint has failed, if it has.
 var confirmScript = "command -v sleep >/dev/null || exit\n" + useEntrypoint + `[ ! -s "$files-ready" ] || cat "$files-ready"`
 
-func newWorkspaceStart(a *app) (c *cobra.Command) {
+func (a *app) newWorkspaceStart() (c *cobra.Command) {
 	var jupyter, detach bool
 	examples := "mezzo workspace start --gpus 1 --image pytorch/pytorch\nmezzo workspace start    # with the same settings\n" +
 		"mezzo workspace start --jupyter --image quay.io/jupyter/scipy-notebook"
 	c = command("start", "Start your workspace, and open a shell in it", examples, func(ctx context.Context, _ []string) error {
-		w, err := myWorkspace(ctx, a, c)
+		w, err := a.myWorkspace(ctx)
 		if err != nil {
 			return err
 		}
@@ -48,7 +48,7 @@ func newWorkspaceStart(a *app) (c *cobra.Command) {
 		case jupyter:
 			return w.serveJupyter(ctx, s)
 		}
-		return w.openShell(s)
+		return w.openShell(ctx, s)
 	})
 	c.Long = c.Short + workspaceStartHelp
 	new(defaultSettings).addFlags(c.Flags())
@@ -102,11 +102,11 @@ func (w workspace) confirmStart(ctx context.Context) (api.Status, error) {
 	if err != nil {
 		return s, err
 	}
-	output, err := w.exec(s, nil, "/bin/sh", "-c", confirmScript).CombinedOutput()
-	if err != nil {
-		return s, startFailure(cmp.Or(string(output), err.Error()))
+	var output strings.Builder
+	if code := w.runScript(ctx, s, confirmScript, jobtask.Command{Out: &output, Err: &output}); code != 0 {
+		return s, startFailure(cmp.Or(output.String(), fmt.Sprint("exit status ", code)))
 	}
-	if note := strings.TrimSpace(string(output)); note != "" {
+	if note := strings.TrimSpace(output.String()); note != "" {
 		warn("It runs without its image's entrypoint: %s. For details: mezzo logs --both %s", job.OneLine(note), w.name)
 	}
 	warn("It runs on %s, and keeps the files in %s. It stops by itself if it's idle for long.", runningIn(s).Host, homeOf(w.person))
@@ -136,20 +136,14 @@ func (w workspace) awaitRunning(ctx context.Context) (api.Status, error) {
 }
 
 // openShell connects the terminal to a new shell. Without a terminal, the shell reads its commands from standard input.
-func (w workspace) openShell(s api.Status) error {
-	flags := []string{"-i"}
-	if term.IsTerminal(os.Stdin.Fd()) {
-		flags = []string{"-it", "--detach-keys="} // turn off the detach keys, because shells and editors need Ctrl-P
+func (w workspace) openShell(ctx context.Context, s api.Status) error {
+	shell := jobtask.Command{Terminal: term.IsTerminal(os.Stdin.Fd()), In: os.Stdin, Out: os.Stdout, Err: os.Stderr}
+	switch code := w.runScript(ctx, s, shellScript, shell); code {
+	case 0:
+		return nil
+	case exitNotRun:
+		return exitError{code, errors.New("the shell has lost its connection to your workspace; to return to it: mezzo workspace start")}
+	default:
+		return exitError{code: code}
 	}
-	shell := w.exec(s, flags, "/bin/sh", "-c", shellScript)
-	shell.Stdin, shell.Stdout, shell.Stderr = os.Stdin, os.Stdout, os.Stderr
-	err := shell.Run()
-	exit, exited := errors.AsType[*exec.ExitError](err)
-	switch {
-	case !exited:
-		return err
-	case exit.ExitCode() == exitNotRun:
-		return exitError{exitNotRun, errors.New("the shell has lost its connection to your workspace; to return to it: mezzo workspace start")}
-	}
-	return exitError{code: exit.ExitCode()}
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/cli"
@@ -17,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/table"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -93,16 +93,14 @@ const maxAgentRows = 10
 
 // daemonTable returns a table with a row for each master and job scheduler. Agents that are set up alike share a row.
 func daemonTable(daemons []fleet.DaemonStatus) string {
-	var text strings.Builder
-	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
+	lines := [][]string{{"DAEMON", "VERSION", "POLICIES", "TEAMS", "LOGINS", "MACHINES"}}
 	row := func(kind string, s fleet.DaemonSetup, names string) {
 		cells := slices.Concat([]string{kind}, setupCells(s), []string{names})
 		for i := range cells {
-			cells[i] = strings.ReplaceAll(cli.Escape(cells[i]), "\t", " ")
+			cells[i] = cli.Escape(cells[i])
 		}
-		_, _ = fmt.Fprintln(w, strings.Join(cells, "\t"))
+		lines = append(lines, cells)
 	}
-	_, _ = fmt.Fprintln(w, "DAEMON\tVERSION\tPOLICIES\tTEAMS\tLOGINS\tMACHINES")
 	alike := map[fleet.DaemonSetup][]string{}
 	for _, d := range daemons {
 		if d.Kind == fleet.AgentKind {
@@ -117,11 +115,11 @@ func daemonTable(daemons []fleet.DaemonStatus) string {
 	for _, s := range setups[:min(len(setups), maxAgentRows)] {
 		row(fleet.AgentKind, s, cli.FirstOf(alike[s], 3))
 	}
-	_ = w.Flush() // a Builder doesn't fail
+	text := table.Plain(lines)
 	if more := len(setups) - maxAgentRows; more > 0 {
-		fmt.Fprintf(&text, "%d more rows of agents are left out; -o json has all agents.\n", more)
+		text += fmt.Sprintf("%d more rows of agents are left out; -o json has all agents.\n", more)
 	}
-	return strings.TrimSuffix(text.String(), "\n")
+	return strings.TrimSuffix(text, "\n")
 }
 
 // setupCells returns the version, and the abbreviated revisions of the policies, teams and logins.
