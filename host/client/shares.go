@@ -17,8 +17,7 @@ type Shares struct {
 	Frameworks map[string]string `json:"frameworks"`
 }
 
-// Shares returns the shares of the roles that the user may see. The error has the status 501 if the allocator doesn't report shares,
-// and 404 if the master is too old.
+// Shares returns the shares of the roles that the user may see. The error has the status 501 if the allocator doesn't report shares.
 func (c *Client) Shares(ctx context.Context) (Shares, error) {
 	var shares Shares
 	err := c.GetJSON(ctx, nil, "/shares", &shares)
@@ -26,8 +25,7 @@ func (c *Client) Shares(ctx context.Context) (Shares, error) {
 }
 
 // RecordedUsage returns the resource-hours of the roles that the user may see. It ignores r.Now. A zero r.Since means from the
-// beginning, and a zero r.Until means until now. The error has the status 501 if the allocator doesn't record usage, and 404 if the
-// master is too old.
+// beginning, and a zero r.Until means until now. The error has the status 501 if the allocator doesn't record usage.
 func (c *Client) RecordedUsage(ctx context.Context, r allocator.UsageRequest) (allocator.Usage, error) {
 	query := url.Values{"step": {r.Step.String()}}
 	for name, t := range map[string]time.Time{"since": r.Since, "until": r.Until} {

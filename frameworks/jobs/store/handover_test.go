@@ -1,6 +1,7 @@
 package store
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
@@ -25,4 +26,15 @@ func TestHandOverOnlyToAFitScheduler(t *testing.T) {
 		return leads
 	})
 	g.expect(0, 1, 2)
+}
+
+func TestSchedulerThatIsTooOldIsRefused(t *testing.T) {
+	t.Parallel()
+	g := newListedGroup(t, 79, 2)
+	g.options[1].About = func() group.About { return group.About{Version: "v0.2.0"} }
+	g.run(1)
+	_, _, err := g.stores[0].dial(t.Context(), "", g.options[1].Address)
+	if err == nil || !strings.Contains(err.Error(), "upgrade it to v0.3.0 first") {
+		t.Errorf("got %v", err)
+	}
 }
