@@ -102,13 +102,17 @@ uninstall: ## remove everything that install installed, except /etc/mezzo
 		share/bash-completion/completions/mezzo share/fish/vendor_completions.d/mezzo.fish share/zsh/site-functions/_mezzo
 
 .PHONY: packages linux-packages deployments
-packages: $(if $(CROSS),,exe) ## build the packages for Linux, and a zip for Windows
-	@$(MAKE) --no-print-directory linux-packages WINDOWS=$(if $(CROSS),,bin/windows)
+packages: $(if $(CROSS),,exe mac-client) ## build the packages for Linux, a zip for Windows, and the command line for each system
+	@$(MAKE) --no-print-directory linux-packages WINDOWS=$(if $(CROSS),,bin/windows) MAC=$(if $(CROSS),,bin/darwin_arm64)
+
+.PHONY: mac-client
+mac-client:
+	GOOS=darwin GOARCH=arm64 $(GO) build $(FLAGS) -ldflags '$(LDFLAGS)' -o bin/darwin_arm64/ ./host/cmd/mezzo
 
 linux-packages: DIST ?= dist
 linux-packages: programs libmesos ## build a deb, an rpm, an image, an SBOM and checksums into dist/ (GOARCH=arm64 for Arm)
 	$(if $(CROSS),env -u CC $(MAKE) programs GOARCH=)
-	@VERSION='$(VERSION)' DIST='$(DIST)' WINDOWS='$(WINDOWS)' PLUGINS='$(PLUGINS) $(notdir $(wildcard $(BIN)/isolator-gpu))' BIN=$(BIN) scripts/packages
+	@VERSION='$(VERSION)' DIST='$(DIST)' WINDOWS='$(WINDOWS)' MAC='$(MAC)' PLUGINS='$(PLUGINS) $(notdir $(wildcard $(BIN)/isolator-gpu))' BIN=$(BIN) scripts/packages
 
 deployments: ## test the packages and the Ansible role on Debian machines (needs root)
 	@scripts/deployments

@@ -17,7 +17,7 @@ func TestAgentsFit(t *testing.T) {
 	attribute := func(name, value string) *mesos.Attribute {
 		return &mesos.Attribute{Name: &name, Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: &value}}
 	}
-	table := agentRows([]*master.Response_GetAgents_Agent{{
+	printed := agentRows([]*master.Response_GetAgents_Agent{{
 		Active: new(true), Pid: new("slave(1)@10.120.133.207:5051"),
 		AgentInfo: &mesos.AgentInfo{
 			Id: &mesos.AgentID{Value: new("b5d6792d-6696-4cc6-90e6-dda0bbe0fc82-S123")}, Hostname: new("ip-10-120-133-207.eu-central-1.compute.internal"),
@@ -26,14 +26,14 @@ func TestAgentsFit(t *testing.T) {
 		TotalResources:     []*mesos.Resource{some("cpus", 64), some("mem", 261_120), some("disk", 1_900_000)},
 		AllocatedResources: []*mesos.Resource{some("cpus", 0.1), some("cpus", 0.2), some("mem", 131_072), some("disk", 500_000)},
 	}}).table(false)
-	for _, line := range strings.Split(table, "\n") {
+	for _, line := range strings.Split(printed, "\n") {
 		if table.Width(line) > tableWidth {
 			t.Errorf("%d columns: %s", table.Width(line), line)
 		}
 	}
 	for _, want := range []string{"ip-10-120-", " 10.120.133.207:5051 ", " 0.3/64 "} {
-		if !strings.Contains(table, want) {
-			t.Errorf("the table lacks %q:\n%s", want, table)
+		if !strings.Contains(printed, want) {
+			t.Errorf("the table lacks %q:\n%s", want, printed)
 		}
 	}
 }

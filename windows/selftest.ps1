@@ -84,9 +84,9 @@ try {
     Invoke-Step 'build the programs' go build '-tags=grpcnotrace' '-o' bin/windows/ @programs
     Invoke-Step 'build the test plugin' go build '-o' $env:MEZZO_TEST_PLUGIN github.com/mezzo-cluster/mezzo/sdk/plugintest/testplugin
     if (-not $failed) {
-        $mezzod = Join-Path $env:MEZZO_BIN 'mezzod.exe'
-        Invoke-Step 'Mezzo' $mezzod version '-o' json
-        Invoke-Step 'reach the master (see: Get-Help windows\selftest.ps1)' $mezzod wait '--master' $env:MEZZO_TEST_MASTER '--timeout' '10s'
+        $mezzo = Join-Path $env:MEZZO_BIN 'mezzo.exe'
+        Invoke-Step 'Mezzo' $mezzo version '-o' json
+        Invoke-Step 'reach the master (see: Get-Help windows\selftest.ps1)' $mezzo wait '--master' $env:MEZZO_TEST_MASTER '--timeout' '10s'
     }
     if (-not $failed) {
         Invoke-Step 'tests' go test '-v' '-count=1' '-p=1' '-parallel=3' '-timeout=30m' "-run=$Run" ./test/windows ./test/windows/agent

@@ -42,7 +42,7 @@ done
 alice() { on 8 timeout 120 "$@"; }
 bob() { on 9 timeout 120 "$@"; }
 bob mkdir "$programs"
-bob cp /mnt/bin/mezzo /mnt/bin/mezzo-jobs "$programs"
+bob cp /mnt/bin/mezzo "$programs"
 bobs_mezzo() { bob env MEZZO_MASTER=10.7.0.1:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=bob MEZZO_SECRET_FILE=bob "$programs/mezzo" "$@"; }
 alice mezzo login 10.7.0.1 $(grep -o -e '--fingerprint.*' out1) --principal alice --secret-file alice
 eventually 'alice mezzo job status'

@@ -13,7 +13,7 @@ import (
 func TestHeadsReachTheScheduler(t *testing.T) {
 	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `
-		cp $(dirname $(command -v mezzo))/{mezzo,mezzo-jobs} shared/
+		cp $(command -v mezzo) shared/
 		cluster 2; teams red
 		cat >pool.hcl <<-'END'
 		job "worker" {

@@ -61,7 +61,7 @@ refused personal as bob forward workspace-of-alice 0:jupyter
 refused '^0$' grep -c $token public
 
 echo == the kernel survives a lost connection
-on 9 bash -c 'kill -KILL $(pgrep -x mezzo-jobs)'
+on 9 bash -c 'kill -KILL $(pgrep -x mezzo)'
 jupyter second
 on 9 curl -fsS "${link%/lab*}/api/kernels?token=$token" | jq -r '"kernels: \(length)"'
 laptop alice workspace stop

@@ -1,0 +1,22 @@
+//go:build linux
+
+package apps
+
+import (
+	_ "embed"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+//go:embed testdata/alone.sh
+var aloneScript string
+
+// A member's laptop has the file mezzo, and no other program of Mezzo.
+func TestMemberNeedsOnlyMezzo(t *testing.T) {
+	shared := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(shared, "web.hcl"), content(t, "../../configs/web.hcl"), 0o644))
+	lan.RunMachines(t, shared, aloneScript)
+}
