@@ -43,7 +43,12 @@ var delegated = []struct {
 // delegate makes a command leave everything to run, including its flags, help and completion. run must not return.
 func delegate(c *cobra.Command, run func()) *cobra.Command {
 	c.DisableFlagParsing, c.Args = true, cobra.ArbitraryArgs
-	c.PersistentPreRun = func(*cobra.Command, []string) {}
+	c.PersistentPreRunE = func(asked *cobra.Command, args []string) error {
+		if asked == c {
+			return nil
+		}
+		return c.Root().PersistentPreRunE(asked, args) // subcommands are not delegated
+	}
 	c.Run = func(*cobra.Command, []string) { run() }
 	c.ValidArgsFunction = func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		run()

@@ -49,6 +49,10 @@ shows '^once$' run -q -- echo once
 alice job rollback web 1
 alice job stop web
 
+echo == an administrator asks the schedulers
+as admin job scheduler members >members
+grep leader members
+
 echo == the account
 alice user passwd >/dev/null
 shows alice whoami
