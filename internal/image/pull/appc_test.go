@@ -47,7 +47,7 @@ func TestLargeAppcConfigurationIsNotDelivered(t *testing.T) {
 	}))
 	defer server.Close()
 	job := image.Job{
-		Folder: t.TempDir(), Name: "app", Appc: &image.Appc{},
+		Folder: t.TempDir(), Staging: t.TempDir(), Name: "app", Appc: &image.Appc{},
 		Sources: image.Sources{StallTimeout: time.Hour, AppcPrefix: server.URL + "/", MaxBytes: 1 << 20},
 	}
 	for _, name := range []string{"staging", "layers"} {

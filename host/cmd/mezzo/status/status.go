@@ -220,7 +220,7 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 	for _, p := range plugins {
 		name, why := fmt.Sprintf("%s %q", p.Kind, p.Name), cli.FirstLine(cmp.Or(p.Error, p.Problem, string(p.State)))
 		s.problem((p.State != report.Ready || p.Problem != "") && !strings.Contains(reported, name), name+": "+why+" (see `mezzo plugin list`)")
-		if why := ungoverned(p, s.Version); why != "" {
+		if why := ungoverned(p); why != "" {
 			s.Warnings = append(s.Warnings, "the policies don't govern jobs: "+why)
 		}
 	}
@@ -228,12 +228,10 @@ func (s *clusterStatus) readDaemons(ctx context.Context, c *client.Client) error
 }
 
 // ungoverned says why an authorizer doesn't govern jobs, and what decides instead. It returns "" if it does, and for other plugins.
-func ungoverned(p report.Status, masterVersion string) string {
+func ungoverned(p report.Status) string {
 	switch {
-	case p.Kind != "authorizer" || p.State != report.Ready:
+	case p.Kind != "authorizer" || p.State != report.Ready || p.Policies == nil:
 		return ""
-	case p.Policies == nil:
-		return "the master, of version " + masterVersion + ", can't ask them, so the job scheduler refuses requests; upgrade the masters"
 	case p.Policies.Jobs == string(authorizer.JobsGoverned) || p.Policies.Revision == authorizer.NoPolicy:
 		return ""
 	case p.Policies.Jobs == string(authorizer.JobsUnknown):

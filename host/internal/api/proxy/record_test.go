@@ -62,13 +62,12 @@ func TestRecordsOfAgentsThatDontReport(t *testing.T) {
 		resp     *http.Response
 		want     string
 	}{
-		"an exec":               {unasked{}, authorizer.LaunchNestedContainerSession, true, ok, exec + "allowed"},
-		"a denied exec":         {unasked{}, authorizer.LaunchNestedContainerSession, false, forbidden, exec + "denied"},
-		"the client hangs up":   {unasked{}, authorizer.LaunchNestedContainerSession, true, nil, exec + "allowed"},
-		"a filtered list":       {unasked{}, authorizer.ViewContainer, false, ok, ""},
-		"a refused read":        {unasked{}, authorizer.AccessSandbox, false, forbidden, "REQUEST POST /api/v1 denied"},
-		"no authorizer":         {nil, authorizer.ViewContainer, true, ok, "REQUEST POST /api/v1 allowed"},
-		"a read at a new agent": {nil, authorizer.ViewContainer, true, &http.Response{StatusCode: http.StatusOK, Header: http.Header{reportsHeader: {"1"}}}, ""},
+		"an exec":             {unasked{}, authorizer.LaunchNestedContainerSession, true, ok, exec + "allowed"},
+		"a denied exec":       {unasked{}, authorizer.LaunchNestedContainerSession, false, forbidden, exec + "denied"},
+		"the client hangs up": {unasked{}, authorizer.LaunchNestedContainerSession, true, nil, exec + "allowed"},
+		"a filtered list":     {unasked{}, authorizer.ViewContainer, false, ok, ""},
+		"a refused read":      {unasked{}, authorizer.AccessSandbox, false, forbidden, "REQUEST POST /api/v1 denied"},
+		"a read":              {nil, authorizer.ViewContainer, true, ok, ""},
 	} {
 		got := ""
 		for _, r := range recordsOf(t, c.policies, func(_ *Proxy, pending *pendingRecord) {
