@@ -23,5 +23,6 @@ func alive(pid int) bool {
 		return true // no /proc on this system
 	}
 	stat, err := process.Stat()
-	return err != nil || stat.State != "Z"
+	// While `mezzo master` replaces itself with mezzod, its first thread can be a zombie although another thread lives.
+	return err != nil || stat.State != "Z" || stat.NumThreads > 1
 }
