@@ -237,11 +237,11 @@ func status(t *access.Team, r *http.Request) (any, error) {
 		admit.From(r.Context()).Pause() // a slow agent must not keep other reads waiting
 		s.PullProgress = t.PullProgress(r.Context(), state, j)
 	}
-	return pieces(s), nil
+	return inPieces(s), nil
 }
 
-// pieces returns the status in a form that encodes one instance at a time.
-func pieces(s api.Status) any {
+// inPieces returns the status in a form that encodes one instance at a time.
+func inPieces(s api.Status) any {
 	instances := s.Instances
 	if len(instances) == 0 {
 		return s

@@ -46,7 +46,7 @@ func TestListsAreWrittenOneByOne(t *testing.T) {
 		t.Errorf("the history is %+v", history)
 	}
 	var got api.Status
-	if get(pieces(status), &got); len(got.Instances) != n || got.Number != 7 {
+	if get(inPieces(status), &got); len(got.Instances) != n || got.Number != 7 {
 		t.Errorf("the status is %+v", got)
 	}
 }
