@@ -77,7 +77,7 @@ func TestLeaderDeletesEntriesOfFormerAgents(t *testing.T) {
 	if err := c.Get("/slaves", &state); err != nil {
 		t.Fatal(err)
 	}
-	createDocument(t, c, document.Key{Owner: "net", Name: "leases"}, document.Cluster, nil) // agents can't write the first shared document
+	createDocument(t, c, document.Key{Owner: "net", Name: "leases"}, document.Cluster, nil)
 	staying := ""
 	for _, a := range state.Slaves {
 		createDocument(t, c, document.Key{Owner: "net", Name: document.AgentEntry(a.ID)}, document.Cluster, []byte("key"))

@@ -34,7 +34,8 @@ func greetFrom(s *Server, address net.Addr, data []byte) *receiver {
 	go s.accept(named{far, address})
 	r := newReceiver(near)
 	_, _ = r.take(len(greeting))
-	hello := append([]byte(preface+"\x00"), framesOf(&linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{Capabilities: linkv1.AgentCapabilities()}}})...)
+	current := &linkv1.Hello{Capabilities: linkv1.AgentCapabilities()}
+	hello := append([]byte(preface+"\x00"), framesOf(&linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: current}})...)
 	go (&net.Buffers{hello, data}).WriteTo(near)
 	return r
 }

@@ -65,7 +65,8 @@ func sendFrom(s *Server, host byte, data []byte) {
 	near, far := net.Pipe()
 	go s.accept(remote{far, host})
 	_, _ = io.CopyN(io.Discard, near, int64(len(greeting)))
-	hello, _ := appendMessage([]byte(preface+"\x00"), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: &linkv1.Hello{Capabilities: linkv1.AgentCapabilities()}}})
+	current := &linkv1.Hello{Capabilities: linkv1.AgentCapabilities()}
+	hello, _ := appendMessage([]byte(preface+"\x00"), &linkv1.ToMaster{Body: &linkv1.ToMaster_Hello{Hello: current}})
 	go near.Write(append(hello, data...))
 	synctest.Wait()
 }

@@ -25,7 +25,7 @@ type Config struct {
 	RecoveryTimeout     time.Duration `config:"recovery_timeout" default:"10m" doc:"The longest time to wait for agent_recovery_factor."`
 	Seed                uint64        `config:"seed" default:"0" min:"0" doc:"Seed for the random order in which agents are offered. 0 chooses a new seed at each start."`
 
-	RecordUsage         bool               `config:"record_usage" doc:"Records the resource-hours of roles, principals and frameworks in the masters, for 'mezzo usage' and for budgets."`
+	RecordUsage         bool               `config:"record_usage" doc:"Records resource-hours for 'mezzo usage' and for budgets."`
 	UsageHalfLife       time.Duration      `config:"usage_half_life" doc:"If set, what a role has used in the past counts toward its share, and counts half as much after this long. It must be at least 1h, and needs record_usage."`
 	UsagePolicyInterval time.Duration      `config:"usage_policy_interval" default:"1m" doc:"How often policies get the current month's usage. A role can start tasks for this long after it has spent its budget."`
 	Prices              map[string]float64 `config:"prices" doc:"What an hour of each resource costs, such as { cpus = 0.03, gpus = 2 }. The prices of mem and disk are for one MB. Reports use the current prices, also for the past."`

@@ -236,7 +236,9 @@ func (s *Store) Backup() (registry.Snapshot, error) {
 	if err != nil {
 		return registry.Snapshot{}, err
 	}
-	backup := registry.Snapshot{Version: registry.FormatVersion, Release: version.Mezzo(), Epoch: s.raft.CurrentTerm(), Taken: time.Now().UTC(), State: state}
+	backup := registry.Snapshot{
+		Version: registry.FormatVersion, Release: version.Mezzo(), Epoch: s.raft.CurrentTerm(), Taken: time.Now().UTC(), State: state,
+	}
 	backup.Private = sealPrivate(state.Documents.All, s.opts.Key)
 	return backup, nil
 }
