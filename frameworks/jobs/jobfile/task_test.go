@@ -20,6 +20,8 @@ var withoutForm = map[string]string{
 	"Spec.Person":            "the scheduler sets it",
 	"Spec.OneOff":            "only commands that wait for the job set it",
 	"Spec.Leased":            "only commands that wait for the job set it",
+	"Task.TTYSize":           "`mezzo run -t` sets it",
+	"Volume.Image":           "only one-off jobs can have it, and `mezzo run --image-volume` sets it",
 	"Spec.HostNetwork":       `it's written as networks = ["host"]`,
 	"Task.ImageDigest":       "the scheduler sets it",
 	"Task.Name":              "it's the label of the task block",
