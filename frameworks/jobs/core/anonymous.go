@@ -76,6 +76,8 @@ func inheritVolumes(s, stored *job.Spec) {
 		switch {
 		case n < 0 && old.Anonymous && canInherit(s, old):
 			s.Task.Volumes = append(s.Task.Volumes, old)
+		case n >= 0 && old.Anonymous && old.Name == s.Task.Volumes[n].Name: // as a named volume, it would be another one
+			s.Task.Volumes[n].Anonymous, s.Task.Volumes[n].Shared = true, false
 		case n < 0 || !s.Task.Volumes[n].Anonymous || !old.Local():
 		case old.Anonymous:
 			s.Task.Volumes[n].Name = old.Name

@@ -205,6 +205,13 @@ func TestAnonymousVolumeOfAReleaseStays(t *testing.T) {
 	w.wantVolumes(map[string][]string{"a0/own": {"v1", "v2"}, "a0/own.anonymous-0": {"v3"}})
 }
 
+func TestVolumeWithTheSameNameStaysAnonymous(t *testing.T) {
+	w := guarded(t)
+	w.db(1, "v1", anonymousVolume, "")
+	w.db(1, "v2", `volume "/data" { name = "own" }`, "")
+	w.wantVolumes(map[string][]string{"a0/own.anonymous-0": {"v1", "v2"}})
+}
+
 func TestAnonymousVolumeWaitsForItsMachine(t *testing.T) {
 	w := guarded(t)
 	w.db(1, "v1", anonymousVolume, "")
