@@ -36,7 +36,6 @@ var badPlugins = []badPlugin{
 	{"authorizer", "floods", "output", "bytes"},
 	{"authorizer", "picky", "documents: updates", "a document whose name it doesn't know"},
 	{"authorizer", "trespasses", "documents: writes", "mezzo/teams: it belongs to another owner"},
-	{"authorizer", "needy", "documents: older hosts", "Configure without documents fails"},
 
 	{"allocator", "unfiltered", "propose free resources", "resources that one framework declined are proposed to the other"},
 	{"allocator", "unrefused", "propose again after a refusal", "refused proposals are made again"},

@@ -34,10 +34,6 @@ func documentChecks() []check {
 			says: "The plugin writes only valid changes that its rights allow, and keeps running if a write fails. Drain ends Writes with " +
 				"UNAVAILABLE.",
 		},
-		{
-			name: "documents: older hosts", run: checkOlderHost, read: read,
-			says: "If the host has no documents, the plugin works without them, or Configure returns a diagnostic that says so.",
-		},
 	}
 }
 
@@ -180,17 +176,5 @@ func checkWrites(b *bench) {
 	go func() { _, _ = p.Drain(ctx, &pluginv1.DrainRequest{}) }() // a separate check tests Drain's response
 	if err := w.fail(b, all, errors.New("no leader"), b.Timeout); status.Code(err) != codes.Unavailable {
 		b.errorf("after Drain, Writes is still open or has ended with %v, want UNAVAILABLE", err)
-	}
-}
-
-func checkOlderHost(b *bench) {
-	p := b.reader()
-	err := p.request(&pluginv1.ConfigureRequest{ConfigJson: []byte(b.Config), Instance: Owner, DataDir: b.dataDir()})
-	var no *refused
-	switch {
-	case err == nil:
-		p.works("Configure without documents")
-	case !errors.As(err, &no) || no.diagnostic.GetSummary() == "":
-		b.errorf("Configure without documents fails with %v, want a diagnostic with a summary", err)
 	}
 }

@@ -16,7 +16,7 @@ func TestDocuments(t *testing.T) {
 		t.Run(p[0], func(t *testing.T) {
 			t.Parallel()
 			o := plugintest.Options{Kind: p[0], Binary: as(t, p[0], p[1]), Timeout: 30 * time.Second}
-			for _, check := range []string{"documents: updates", "documents: writes", "documents: older hosts"} {
+			for _, check := range []string{"documents: updates", "documents: writes"} {
 				r := plugintest.VerifyOne(t.Context(), o, check)
 				if !r.Passed() || (p[1] == "reads") != (r.Skipped == "") {
 					t.Errorf("%+v", r)

@@ -184,18 +184,9 @@ func (p *plugin) configure(dataDir string) {
 	}
 }
 
-// tryConfigure configures the process, and gives it its shared documents if it reads any.
+// tryConfigure configures the process, and gives it its shared documents if it reads any. It fails if a diagnostic is an error.
 func (p *plugin) tryConfigure(config, dataDir string) error {
 	r := &pluginv1.ConfigureRequest{ConfigJson: []byte(config), Instance: Owner, DataDir: dataDir, Documents: p.readsDocuments()}
-	err := p.request(r)
-	if err == nil && r.GetDocuments() {
-		p.update("the first documents", document.Update{Complete: true, Put: p.bench.Documents}, document.Rights{})
-	}
-	return err
-}
-
-// request calls Configure, and returns the first diagnostic that isn't a warning as an error.
-func (p *plugin) request(r *pluginv1.ConfigureRequest) error {
 	ctx, cancel := p.bench.call()
 	defer cancel()
 	answer, err := p.Configure(ctx, r)
@@ -207,6 +198,9 @@ func (p *plugin) request(r *pluginv1.ConfigureRequest) error {
 			return &refused{d}
 		}
 		p.checkWarning(d)
+	}
+	if r.GetDocuments() {
+		p.update("the first documents", document.Update{Complete: true, Put: p.bench.Documents}, document.Rights{})
 	}
 	return nil
 }

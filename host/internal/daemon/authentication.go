@@ -20,6 +20,7 @@ import (
 	pluginauthenticator "github.com/mezzo-cluster/mezzo/host/internal/plugin/authenticator"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
 
 const minSchedulerKey = 32
@@ -106,15 +107,12 @@ func schedulerKeys(path string, log *slog.Logger) (func() []string, error) {
 }
 
 func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Authenticator, err error) {
-	var roots *x509.CertPool
-	if c.CAFile != "" {
-		roots = x509.NewCertPool()
-		if err := tlsconfig.AddCAs(roots, c.CAFile); err != nil {
-			return nil, c.At("ca_file", err)
-		}
+	trust, err := pemfile.Trust(c.CAFile)
+	if err != nil {
+		return nil, c.At("ca_file", err)
 	}
 	tokens := &bearer.JWT{Issuer: c.Issuer, Audience: c.Audience, PrincipalClaim: c.PrincipalClaim, GroupsClaim: c.GroupsClaim}
-	client := bearer.Client{Scopes: c.Scopes, Roots: roots}
+	client := bearer.Client{Scopes: c.Scopes, Roots: trust.RootCAs}
 	switch {
 	case c.KeyFile != "":
 		tokens.Keys, err = bearer.SharedKey(c.KeyFile, log)
@@ -123,7 +121,7 @@ func tokenAuthenticator(c *config.Authentication, log *slog.Logger) (_ auth.Auth
 		tokens.Keys, err = bearer.KeyFile(c.JWKSFile, log)
 		return tokens, c.At("jwks_file", err)
 	case c.JWKSURL != "":
-		tokens.Keys, err = bearer.KeyURL(c.JWKSURL, roots, log)
+		tokens.Keys, err = bearer.KeyURL(c.JWKSURL, trust.RootCAs, log)
 		return tokens, c.At("jwks_url", err)
 	case c.ClientSecretFile != "":
 		secret, err := reread.Secret(log, c.ClientSecretFile)

@@ -95,7 +95,6 @@
 //
 //	reads       follows the contract (allocators, authorizers, hooks, isolators)
 //	picky       rejects documents that it doesn't know (authorizers)
-//	needy       exits if the host has no documents (authorizers)
 //	trespasses  writes the documents of others (authorizers)
 //
 // Other kinds:
@@ -256,7 +255,7 @@ func misbehaveEarly(kind, mode string) {
 		serveClean(true)
 	case "careless":
 		serveCareless()
-	case "reads", "picky", "needy":
+	case "reads", "picky":
 		serveReader(kind, mode)
 	case "trespasses":
 		serveTrespasser(kind)

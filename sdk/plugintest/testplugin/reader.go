@@ -76,9 +76,6 @@ func (a readingAuthorizer) Authorize(ctx context.Context, r authorizer.Request) 
 }
 
 func newReader(mode string, h sdk.Host) *reader {
-	if mode == "needy" && h.Documents == nil {
-		misbehave("dies")
-	}
 	r := &reader{mode: mode, host: h}
 	r.note("host has documents: %v", h.Documents != nil)
 	return r

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/mod/semver"
-
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
@@ -15,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
 // Cluster is the input of the security checks.
@@ -68,14 +67,8 @@ func Security(c Cluster) []Finding {
 	)
 }
 
-// firstGuarded is the first release with all the protections that these checks look for.
-const firstGuarded = "v0.3"
-
-func isOld(version string) bool {
-	return semver.IsValid(version) && semver.Compare(semver.MajorMinor(version), firstGuarded) < 0
-}
-
 func checkVersions(c Cluster) (found []Finding) {
+	isOld := func(v string) bool { return version.CheckPeer("", v) != nil }
 	old := namesOf(append([]Daemon{c.Master}, c.Agents...), func(d Daemon) bool { return isOld(d.Version) })
 	for _, s := range c.Schedulers {
 		if isOld(s.Version) {
@@ -83,7 +76,7 @@ func checkVersions(c Cluster) (found []Finding) {
 		}
 	}
 	if len(old) > 0 {
-		found = append(found, failure("", "on %s: releases before 0.3.0 lack some protections; docs/upgrade.md says how to upgrade", list(old)))
+		found = append(found, failure("", "on %s: the release is too old; docs/upgrade.md says how to upgrade", list(old)))
 	}
 	return orOK(found, "no daemon is too old")
 }

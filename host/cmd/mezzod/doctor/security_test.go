@@ -30,7 +30,7 @@ func TestSecurityFindings(t *testing.T) {
 		state   State
 		want    string
 	}{
-		{"old agent", agent(Daemon{Version: "v0.2.0-dev"}), Error, "on m2: releases before 0.3.0"},
+		{"old agent", agent(Daemon{Version: "v0.2.0-dev"}), Error, "on m2: the release is too old"},
 		{"new agent", agent(Daemon{Version: "v0.3.0-dev"}), OK, "no daemon is too old"},
 		{"silent agent", agent(Daemon{Err: errors.New("no answer")}), Error, "the settings of m2 are unknown: no answer"},
 		{"no logins", agent(Daemon{Flags: map[string]string{"authentication": "[]"}}), Error, "on m2: nobody has to sign in"},

@@ -1,6 +1,7 @@
 package certificate
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -18,7 +19,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
-	"github.com/mezzo-cluster/mezzo/sdk/textfile"
+	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
 
 // The files that Init writes. The CA's certificate and key are in the folder itself. Each machine has a folder in it,
@@ -117,21 +118,13 @@ func openAuthority(dir string, now time.Time) (ca *authority, created bool, err 
 	if err != nil {
 		return nil, false, err
 	}
-	data, err := textfile.Read(keyFile)
-	if err != nil {
+	pair, err := pemfile.KeyPair(certFile, keyFile)
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, fmt.Errorf("read the CA's key: %w", err)
 	}
-	block, _ := pem.Decode(data)
-	if block == nil {
-		return nil, false, fmt.Errorf("%s holds no PEM key", keyFile)
-	}
-	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-	if err != nil {
-		return nil, false, fmt.Errorf("read %s: %w", keyFile, trimPackage(err))
-	}
-	key, ok := parsed.(*ecdsa.PrivateKey)
-	if !ok || !key.PublicKey.Equal(certs[0].PublicKey) {
-		return nil, false, fmt.Errorf("%s is not the key of %s", keyFile, certFile)
+	key, ok := pair.PrivateKey.(*ecdsa.PrivateKey)
+	if !ok {
+		return nil, false, fmt.Errorf("%s is not the key of %s: %w", keyFile, certFile, cmp.Or(err, errors.New("it needs ECDSA")))
 	}
 	for _, p := range checkCA(certs[:1], now) {
 		if !p.Soon {

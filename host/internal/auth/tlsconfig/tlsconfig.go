@@ -158,15 +158,6 @@ func ReadCAs(path string) ([]*x509.Certificate, error) {
 	return all, nil
 }
 
-// AddCAs adds the certificates in a PEM file to a pool.
-func AddCAs(pool *x509.CertPool, path string) error {
-	all, err := ReadCAs(path)
-	for _, cert := range all {
-		pool.AddCert(cert)
-	}
-	return err
-}
-
 // ticketKeys returns the keys for TLS session tickets. The keys change with the set of CAs, so that an agent can't
 // resume a session after its CA has been removed.
 func ticketKeys(key *peer.Key, cas []*x509.Certificate) (keys [][32]byte) {
