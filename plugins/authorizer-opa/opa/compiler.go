@@ -19,7 +19,26 @@ func newCompiler() *ast.Compiler {
 	// OPA's type check refuses a call that can't succeed for its arguments. It has no option for that, but it skips negated calls.
 	after(ast.StageCheckRecursion, "HideCalls", negateCalls)
 	after(ast.StageCheckTypes, "RestoreCalls", negateCalls)
+	after(ast.StageCheckTypes, "FailBareCalls", func(modules map[string]*ast.Module) {
+		for _, call := range bareCalls(modules) {
+			call.Terms = ast.BooleanTerm(false)
+		}
+	})
 	return c
+}
+
+// bareCalls returns the conditions that only call a rule without arguments, as in `allow if open()`. OPA accepts them if it doesn't
+// know the rule's type. They never held in release 0.3.0, and an upgrade must not give anybody a right.
+func bareCalls(modules map[string]*ast.Module) (calls []*ast.Expr) {
+	for _, m := range modules {
+		ast.WalkExprs(m, func(e *ast.Expr) bool {
+			if e.IsCall() && len(e.Operands()) == 0 && ast.BuiltinMap[e.Operator().String()] == nil {
+				calls = append(calls, e)
+			}
+			return false
+		})
+	}
+	return calls
 }
 
 // dropUncallable removes the functions with names such as f[x], which no call can refer to.

@@ -27,6 +27,14 @@ var storedPolicies = map[string]string{
 	"functions that can't be called": `check[kind](x) := x if kind := "task"
 		other[input.action](x) := x
 		allow if input.object.name != "c"`,
+	"a bare call that would allow": `known() := input.subject.authenticated
+		allow if known()
+		allow if input.object.name in {"a", "b"}`,
+	"a bare call that would lift a denial": `known() := input.subject.authenticated
+		allow if true
+		deny contains "no" if { input.object.name == "c"; not known() }`,
+	"a call whose result is used": `name() := input.object.name
+		allow if name() != "c"`,
 	"a set that is added to": `roles[team] := {"a"} if some team in ["dev", "ops"]
 		roles.ops contains "b"
 		roles.dev contains "c"` + allowRole,
@@ -88,9 +96,10 @@ func TestValuesBesideASetAreUnchanged(t *testing.T) {
 
 func TestCheckWarnsOfACallThatCannotSucceed(t *testing.T) {
 	t.Parallel()
-	a := start(t, policyDir(t, storedPolicies["a call that can't succeed"]))
-	found, err := a.Check(t.Context(), authorizer.CheckRequest{})
-	if err != nil || !slices.ContainsFunc(found, func(f authorizer.Finding) bool { return f.Code == "strict" && f.Location.Line == 3 }) {
-		t.Errorf("got findings %+v, error %v, want a warning for line 3", found, err)
+	for name, code := range map[string]string{"a call that can't succeed": "strict", "a bare call that would allow": "bare_call"} {
+		found, err := start(t, policyDir(t, storedPolicies[name])).Check(t.Context(), authorizer.CheckRequest{})
+		if err != nil || !slices.ContainsFunc(found, func(f authorizer.Finding) bool { return f.Code == code && f.Location.Line == 3 }) {
+			t.Errorf("%s: got findings %+v, error %v, want the warning %s for line 3", name, found, err, code)
+		}
 	}
 }

@@ -102,6 +102,9 @@ func (p *policy) compile(ctx context.Context, modules map[string]*ast.Module) (e
 	}
 	p.readsAccess, p.readsUsage = readsAccess(compiler), readsUsage(compiler)
 	p.findings = p.markerFindings(compiler)
+	for _, call := range bareCalls(modules) {
+		p.findings = append(p.findings, warning("bare_call", call.Location, "this condition never holds; write %s without ()", call.Operator()))
+	}
 	p.lint(ctx, compiler)
 	p.compiler = compiler
 	return p.prepare(ctx, compiler, filtering)
