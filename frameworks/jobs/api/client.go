@@ -119,7 +119,8 @@ func (c *Client) Post(ctx context.Context, path string, body, into any) error {
 // Watch returns a job's endpoints as soon as they have another tag, or after a second. So it leaves a silent scheduler before
 // instances have drained.
 func (c *Client) Watch(ctx context.Context, name, tag string) (s Service, err error) {
-	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: EndpointsPath + url.PathEscape(name) + "?wait=1s&tag=" + tag}, 3*time.Second, &s)
+	path := EndpointsPath + url.PathEscape(name) + "?wait=1s&tag=" + tag
+	err = c.call(ctx, leader.Request{Method: http.MethodGet, Path: path}, 3*time.Second, &s)
 	return s, err
 }
 

@@ -79,7 +79,8 @@ func (c *Client) sendUpload(ctx context.Context, digest string, offer job.Upload
 	}})
 	u := schedulers[int(c.turn.Load())%len(schedulers)]
 	answer, err := c.login.Send(ctx, u, leader.Request{ //nolint:bodyclose // Read closes it
-		Method: http.MethodPut, Path: UploadsPath + digest, Header: http.Header{TeamHeader: {c.team}, "Content-Type": {"application/octet-stream"}}, Stream: body,
+		Method: http.MethodPut, Path: UploadsPath + digest, Stream: body,
+		Header: http.Header{TeamHeader: {c.team}, "Content-Type": {"application/octet-stream"}},
 	})
 	if err != nil {
 		return fmt.Errorf("the connection to %s broke off (%w); run the command again", u.Host, err)

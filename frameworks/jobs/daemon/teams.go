@@ -122,7 +122,9 @@ func (t *teams) update() error {
 		return err
 	}
 	open := map[string]*openTeam{}
-	roster := &apiserver.Roster{Admins: slices.Concat(t.config.Admins, shared.Admins), Monitors: slices.Concat(t.config.Monitors, shared.Monitors)}
+	roster := &apiserver.Roster{
+		Admins: slices.Concat(t.config.Admins, shared.Admins), Monitors: slices.Concat(t.config.Monitors, shared.Monitors),
+	}
 	for _, group := range shared.AdminGroups {
 		roster.Admins = append(roster.Admins, "group:"+group)
 	}

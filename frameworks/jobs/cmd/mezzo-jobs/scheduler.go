@@ -32,7 +32,8 @@ data_dir: they join by themselves.`
 func newScheduler(login *leader.Login, address *string) *cobra.Command {
 	var data, network string
 	var untilEOF bool
-	c := command.New("scheduler [CONFIG]", "Run the job scheduler", "mezzo job scheduler /etc/mezzo/jobs.hcl\nmezzo job scheduler --data data/jobs    # to try it out, without a configuration",
+	c := command.New("scheduler [CONFIG]", "Run the job scheduler",
+		"mezzo job scheduler /etc/mezzo/jobs.hcl\nmezzo job scheduler --data data/jobs    # to try it out, without a configuration",
 		func(ctx context.Context, args []string) error {
 			config, err := configuration(args, data, network, login, *address)
 			if err != nil {
@@ -62,12 +63,14 @@ func newScheduler(login *leader.Login, address *string) *cobra.Command {
 			return offline(args[0], func(o store.Options) error { return store.Recover(ctx, o) })
 		})
 	recovery.Long = recoverHelp
-	inspection := command.New("inspect CONFIG", "Describe a configuration for mezzo config and mezzo doctor", "mezzo job scheduler inspect jobs.hcl", inspect)
+	inspection := command.New("inspect CONFIG", "Describe a configuration for mezzo config and mezzo doctor",
+		"mezzo job scheduler inspect jobs.hcl", inspect)
 	inspection.Hidden = true
 	inspection.PersistentPreRunE = func(*cobra.Command, []string) error { return nil } // it needs no login
 	c.AddCommand(recovery, inspection,
 		command.New("validate CONFIG", "Check a configuration", "mezzo job scheduler validate /etc/mezzo/jobs.hcl", validate),
-		command.New("restore CONFIG FILE", "Fill an empty data_dir from a backup", "mezzo job scheduler restore /etc/mezzo/jobs.hcl jobs.json", restore))
+		command.New("restore CONFIG FILE", "Fill an empty data_dir from a backup",
+			"mezzo job scheduler restore /etc/mezzo/jobs.hcl jobs.json", restore))
 	for _, sub := range append(c.Commands(), c) {
 		if strings.Contains(sub.Use, "CONFIG") {
 			var in hclfile.Inputs
@@ -94,7 +97,8 @@ func configuration(args []string, data, network string, login *leader.Login, add
 	if u, err := nss.Current(); err == nil {
 		team.LocalUser = u.Username // as with `mezzo run`: an agent that isn't root can't switch users
 	}
-	c := &daemon.Config{DataDir: data, Masters: login.Masters, CAFile: login.CAFile, Listen: address, DNSListen: "127.0.0.1:5057", Teams: []daemon.Team{team}}
+	c := &daemon.Config{DataDir: data, Masters: login.Masters, CAFile: login.CAFile, Listen: address}
+	c.DNSListen, c.Teams = "127.0.0.1:5057", []daemon.Team{team}
 	c.DefaultNetwork, c.OwnerOnly = network, true
 	return c, c.Normalize()
 }
