@@ -56,13 +56,8 @@ func (f *runFlags) runOnce(ctx context.Context, job client.Job, gang *jobtask.Ga
 	if err != nil {
 		return nil, err
 	}
-	request := jobtask.OneOff{Task: job.Task, Uploads: f.uploads, Gang: gang, Wait: f.wait, Quiet: f.quiet}
-	for _, c := range job.Constraints {
-		request.Constraints = append(request.Constraints, jobtask.Constraint(c))
-	}
-	for _, p := range job.Ports {
-		request.Ports = append(request.Ports, jobtask.Port(p))
-	}
+	request := jobtask.OneOff{Task: job.Task, Constraints: job.Constraints, Ports: job.Ports, Gang: gang}
+	request.Uploads, request.Wait, request.Quiet = f.uploads, f.wait, f.quiet
 	return scheduler.RunOnce(ctx, request, started)
 }
 
@@ -81,9 +76,7 @@ func (r *taskRun) jobStarted(ctx context.Context, i jobtask.Instance) {
 	task := fromScheduler(r.client, i.Task).task
 	s := &mesos.TaskStatus{TaskId: task.GetTaskId(), AgentId: task.GetAgentId(), State: task.State}
 	r.framework, r.job.Task.TaskId = task.GetFrameworkId(), task.GetTaskId()
-	for _, p := range i.Ports {
-		r.ports = append(r.ports, client.Port(p))
-	}
+	r.ports = i.Ports
 	r.announceOn(i.Host, s)
 	if r.console == nil || i.Ended {
 		r.follow(ctx, s)

@@ -35,8 +35,7 @@ func (s *Submission) SecretsFor(spec *Spec, team map[string][]byte) map[string][
 	if !spec.OneOff || len(s.OwnSecrets) == 0 {
 		return team
 	}
-	all := map[string][]byte{}
-	maps.Copy(all, team)
+	all := maps.Collect(maps.All(team))
 	for name, value := range s.OwnSecrets {
 		if strings.HasPrefix(name, spec.OwnSecret("")) {
 			all[name] = append([]byte{}, value...) // not nil, since an empty value is a value
