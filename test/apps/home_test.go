@@ -24,9 +24,9 @@ var homeScript string
 // A member uses ssh, ssh-agent and Git in workspaces of several kinds of images, across a stop.
 func TestWorkspaceIsAHome(t *testing.T) {
 	shared := t.TempDir()
-	base := withPrograms(t, "/bin/bash", "/bin/dash", "/usr/bin/setsid",
+	base := withPrograms(t, "/bin/bash", "/bin/dash",
 		"/usr/bin/git", "/usr/bin/ssh", "/usr/bin/ssh-add", "/usr/bin/ssh-keygen")
-	for name := range strings.FieldsSeq("cat chmod grep id ls mkdir mv ps rm sleep stat tail") {
+	for name := range strings.FieldsSeq("cat chmod grep id ls mkdir mv nc ps rm setsid sleep stat tail") {
 		base["bin/"+name] = &fstest.MapFile{Mode: fs.ModeSymlink | 0o777, Data: []byte("busybox")}
 	}
 	base["usr/bin/git-upload-pack"] = &fstest.MapFile{Mode: fs.ModeSymlink | 0o777, Data: []byte("git")}
@@ -59,7 +59,8 @@ func TestWorkspaceIsAHome(t *testing.T) {
 	save("numeric", v1.Config{User: "1234", Entrypoint: []string{"/bin/sh", "-c", ": >/tmp/served"}}, map[string]string{
 		"etc/passwd": users, "etc/skel/.profile": "from skel",
 	})
-	save("server", v1.Config{Entrypoint: []string{"serve"}}, map[string]string{"bin/serve": "#!/bin/sh\nsleep 12345; exit"})
+	save("server", v1.Config{Entrypoint: []string{"serve"}}, map[string]string{"bin/serve": "#!/bin/sh\nexec nc -l -p 8888 2>/tmp/said"})
+	save("stuck", v1.Config{Entrypoint: []string{"work"}}, map[string]string{"bin/work": "#!/bin/sh\nsleep 12345; exit"})
 	check(t, os.WriteFile(filepath.Join(shared, "mezzo-sshd"), content(t, filepath.Join(cluster.Suite.Bin, "mezzo-sshd")), 0o600))
 	lan.RunMachines(t, shared, sshPrelude+homeScript)
 }

@@ -13,7 +13,7 @@ enter() {
 	printf '%s\n' '#!/bin/sh' 'unset HOME USER LOGNAME PWD OLDPWD SHLVL TERM' \
 		'export -p >"${0%-*}-variables"; : >"${0%-*}-entered"' "$keep_alive" >"$files-command"
 	chmod 755 "$files-command"
-	setsid "$@" "$files-command" >&2 &
+	"$files-sshd" "$@" "$files-command" >&2 & # in a new session, and unable to listen on a port
 	waited=0
 	until sleep 1; [ -e "$files-entered" ]; do
 		kill -0 $! 2>/dev/null || { echo "$1 has ended without running its command"; return; }

@@ -21,6 +21,7 @@ const jupyterPort = "jupyter"
 
 // jupyterScript starts JupyterLab unless it's already running, and prints its token. A new token comes from stdin, because an
 // argument of `mezzo exec` would be recorded in the audit trail. setsid lets JupyterLab's kernels survive a lost connection.
+// The second setsid forks, which BusyBox's has no flag for. With &, the kernels would inherit an ignored SIGINT.
 // The settings are passed as flags, because an image's own configuration might disable the token or listen on all addresses.
 var jupyterScript = useEntrypoint + `
 state=/dev/shm/mezzo-jupyter
@@ -35,7 +36,7 @@ mkdir -p -m 700 $state
 [ -s $state/token ] || cat >$state/token
 token=$(cat $state/token)
 rm -f $state/ended
-running || JUPYTER_RUNTIME_DIR=$state setsid -f sh -c 'jupyter-lab "$@"; : >$JUPYTER_RUNTIME_DIR/ended' sh \
+running || JUPYTER_RUNTIME_DIR=$state setsid setsid sh -c 'jupyter-lab "$@"; : >$JUPYTER_RUNTIME_DIR/ended' sh \
 	--no-browser --allow-root --ip=127.0.0.1 --port="$MEZZO_JUPYTER_PORT" --ServerApp.port_retries=0 \
 	--ServerApp.token="$token" --IdentityProvider.token="$token" </dev/null >$state/log 2>&1 || : >$state/ended
 until running; do

@@ -168,12 +168,10 @@ func (f *filler) copyAll(from, to *os.Root, top int) error {
 		}
 	}
 	if f.isHome {
-		if err := to.WriteFile(draft+"/"+homeMark, nil, 0o644); err != nil {
-			return err
-		}
+		err = to.WriteFile(draft+"/"+homeMark, nil, 0o644)
 	}
 	f.filled = true
-	if err := to.MkdirAll(copied, 0o700); err != nil {
+	if err := errors.Join(err, to.MkdirAll(copied, 0o700)); err != nil {
 		return err
 	}
 	return moveUp(to, top)
@@ -219,6 +217,9 @@ func (f *filler) copyFolder(from, to *os.Root, source, target string) error {
 		isLeftOut := f.isSeed && isOwn(name) || f.onlyDotFiles && !isDotFile(name)
 		if target != draft || !isLeftOut {
 			err = f.copyEntry(from, to, name)
+		}
+		if f.isHome && target == draft && (errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)) {
+			err = to.RemoveAll(name) // the workspace must start without a folder such as .rustup, which stays in the image
 		}
 	}
 	return err

@@ -4,7 +4,6 @@ package fill
 
 import (
 	"errors"
-	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -33,7 +32,7 @@ func IsHome(env []string, path string) bool {
 // Home makes a volume an account's home, and copies the image's dot files to it if it's empty. The account's former home stays in place,
 // with the programs that the image has installed there. root and passwd are descriptors of the container's own copy of its image.
 func Home(volume, root, passwd int, a Account, u User) error {
-	former, err := a.register(passwd)
+	former, err := a.register(root, passwd)
 	if err != nil {
 		return errors.New("set the account's home in /etc/passwd: " + err.Error())
 	}
@@ -54,24 +53,19 @@ func Home(volume, root, passwd int, a Account, u User) error {
 }
 
 // register changes or adds the account's entry, and returns its former home. A mounted copy of the file would make useradd fail.
-func (a Account) register(passwd int) (former string, err error) {
+func (a Account) register(root, passwd int) (former string, err error) {
 	const largest = 1 << 20
 	var s unix.Stat_t
-	if err := unix.Fstat(passwd, &s); err != nil || s.Mode&unix.S_IFMT != unix.S_IFREG || s.Size > largest {
-		return "", errors.New("it isn't a file of at most 1 MiB")
+	if unix.Fstat(passwd, &s) != nil || s.Mode&unix.S_IFMT != unix.S_IFREG || s.Size > largest || !workdir.SameMount(root, passwd) {
+		return "", errors.New("it isn't a file of the image with at most 1 MiB")
 	}
-	file, err := os.OpenFile("/proc/thread-self/fd/"+strconv.Itoa(passwd), os.O_RDWR, 0)
-	if err != nil {
-		return "", err
-	}
-	defer file.Close() //nolint:errcheck // the file doesn't outlast the container
-	old, err := io.ReadAll(file)
+	path := "/proc/thread-self/fd/" + strconv.Itoa(passwd)
+	old, err := os.ReadFile(path)
 	if err != nil {
 		return "", err
 	}
 	text, former := a.entered(string(old))
-	_, err = file.WriteAt([]byte(text), 0)
-	return former, errors.Join(err, file.Truncate(int64(len(text))))
+	return former, os.WriteFile(path, []byte(text), 0)
 }
 
 // entered returns a list of users that has the account's home, and the home that it had before.
@@ -86,11 +80,7 @@ func (a Account) entered(users string) (text, former string) {
 			return strings.Join(lines, "\n"), former
 		}
 	}
-	name := "workspace"
-	if a.UID == 0 {
-		name = "root"
-	}
-	return name + ":x:" + uid + ":" + gid + "::" + a.Home + ":/bin/sh\n" + users, ""
+	return "workspace:x:" + uid + ":" + gid + "::" + a.Home + ":/bin/sh\n" + users, ""
 }
 
 // isDotFile reports whether a new home gets an entry of the image's home. Caches can have many gigabytes, and no program needs them.

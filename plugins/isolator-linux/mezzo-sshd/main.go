@@ -3,10 +3,12 @@
 // Command mezzo-sshd runs inside a container, and serves one SSH connection on its standard input and output. SSH starts it
 // through `mezzo exec`, using a ProxyCommand from `mezzo workspace ssh-config`. Because `mezzo exec` has already authenticated
 // both sides, the server asks for no credentials, generates a new host key each time, and runs everything as its own user.
+// With arguments, it runs them as a workspace's entrypoint instead.
 package main
 
 import (
 	"crypto/ed25519"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"net"
@@ -22,6 +24,10 @@ func main() {
 	// When the client goes away, `mezzo exec` kills this server's process group. Leave the group, so that the server
 	// survives and can hang up on the commands that it started.
 	_, _ = unix.Setsid()
+	if len(os.Args) > 1 {
+		fmt.Fprintln(os.Stderr, "mezzo: run the entrypoint:", becomeEntrypoint(os.Args[1:]))
+		os.Exit(1)
+	}
 	signal.Notify(make(chan os.Signal, 1), unix.SIGPIPE) // with signal.Ignore, the commands would ignore SIGPIPE too
 	_ = os.Chdir(os.Getenv("HOME"))                      // without a home folder, commands start where `mezzo exec` starts them
 	if err := serve(standardStreams{}); err != nil {
@@ -44,8 +50,9 @@ func serve(conn net.Conn) error {
 		return fmt.Errorf("shake hands with the SSH client: %w", err)
 	}
 	go ssh.DiscardRequests(requests)
-	agent := &agentSocket{client: client}
-	defer agent.close()
+	folder := "/dev/shm/.ssh-" + rand.Text() // not every image has /tmp
+	defer os.RemoveAll(folder)               //nolint:errcheck // the socket is useless after this process
+	agent := sync.OnceValues(func() (string, error) { return forwardAgent(client, folder) })
 	var sessions sync.WaitGroup
 	for c := range channels {
 		switch c.ChannelType() {

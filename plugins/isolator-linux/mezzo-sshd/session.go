@@ -21,13 +21,13 @@ var errUnsupported = errors.New("unsupported request")
 // session is a channel that runs one shell, command or subsystem; see RFC 4254, section 6.
 type session struct {
 	channel  ssh.Channel
-	agent    *agentSocket
+	agent    func() (socket string, err error)
 	env      []string
 	terminal *terminal    // nil unless the client has asked for a terminal
 	group    atomic.Int64 // the command's process group while the command is running, or 0
 }
 
-func serveSession(c ssh.NewChannel, agent *agentSocket) {
+func serveSession(c ssh.NewChannel, agent func() (string, error)) {
 	channel, requests, err := c.Accept()
 	if err != nil {
 		return
@@ -73,7 +73,7 @@ func (s *session) handle(r *ssh.Request) (finish func() int, err error) {
 		err = s.terminal.resize(r.Payload)
 	case r.Type == "auth-agent-req@openssh.com":
 		var path string
-		if path, err = s.agent.open(); err == nil {
+		if path, err = s.agent(); err == nil {
 			s.env = append(s.env, "SSH_AUTH_SOCK="+path)
 		}
 	case r.Type == "shell":

@@ -63,7 +63,12 @@ use_git
 alice mezzo workspace delete --yes
 
 echo == an entrypoint that is a server
-says "serve didn't run its command" start server
+says "serve has ended" start server
+says 'listen: Operation not permitted' there 'cat /tmp/said'
+alice mezzo workspace delete --yes
+
+echo == an entrypoint that never ends
+says "work didn't run its command" start stuck
 says '^0$' there 'ps | grep -c "[s]leep 12345" || :'
 alice mezzo workspace delete --yes
 
