@@ -270,6 +270,8 @@ func stringOf(node ast.Node, constants map[string]ast.Expr) string {
 		if e.Kind == token.STRING {
 			return must(strconv.Unquote(e.Value))
 		}
+	case *ast.SelectorExpr:
+		return stringOf(e.Sel, constants)
 	case *ast.Ident:
 		if value, ok := constants[e.Name].(*ast.BasicLit); ok {
 			return stringOf(value, nil)

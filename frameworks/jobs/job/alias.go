@@ -2,22 +2,23 @@ package job
 
 import (
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	iradix "github.com/hashicorp/go-immutable-radix/v2"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // aliasName is more lenient than the pattern for job names, because applications may use host names with underscores.
-var aliasName = regexp.MustCompile(`^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
+var aliasName = lazyregexp.New(`^[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
 
 // normalizeAliases checks and sorts some aliases. It also lowercases them, because DNS is case-insensitive.
 func normalizeAliases(p *problems, aliases []string) []string {
 	p.between("the number of aliases", len(aliases), 0, maxBlocks)
 	for n, alias := range aliases {
 		aliases[n] = strings.ToLower(alias)
-		valid := len(alias) <= 128 && aliasName.MatchString(aliases[n])
+		valid := len(alias) <= 128 && aliasName().MatchString(aliases[n])
 		p.require(valid, `an alias is a host name of up to 128 letters, digits, dashes, underscores and dots, such as "my_db", not %.40q`, alias)
 	}
 	slices.Sort(aliases)

@@ -3,11 +3,11 @@ package job
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // ImageHost is the registry host name for images that the schedulers store. It's never looked up in DNS.
@@ -19,7 +19,7 @@ const (
 	maxImageName = 512
 )
 
-var imageName = regexp.MustCompile(`^([a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*)(?::(\w[\w.-]{0,127}))?(?:@(sha256:[0-9a-f]{64}))?$`)
+var imageName = lazyregexp.New(`^([a-z0-9]+(?:(?:[./]|__?|-+)[a-z0-9]+)*)(?::(\w[\w.-]{0,127}))?(?:@(sha256:[0-9a-f]{64}))?$`)
 
 // ClusterImage names an image that the schedulers store. Digest is the manifest's digest, and takes precedence over Tag.
 type ClusterImage struct{ Team, Name, Tag, Digest string }
@@ -30,10 +30,10 @@ func IsClusterImage(text string) bool { return clusterimage.Is(text) }
 // ParseClusterImage parses images.mezzo/TEAM/NAME[:TAG][@DIGEST]. With neither a tag nor a digest, the tag is "latest".
 func ParseClusterImage(text string) (ClusterImage, error) {
 	team, name, _ := strings.Cut(strings.TrimPrefix(text, ImageHost+"/"), "/")
-	if !IsClusterImage(text) || len(text) > maxImageName || !imageName.MatchString(name) {
+	if !IsClusterImage(text) || len(text) > maxImageName || !imageName().MatchString(name) {
 		return ClusterImage{}, fmt.Errorf("%w: image %.200q isn't like %s/TEAM/NAME:TAG, with a NAME in lower case", ErrInvalid, text, ImageHost)
 	}
-	parts := imageName.FindStringSubmatch(name)
+	parts := imageName().FindStringSubmatch(name)
 	image := ClusterImage{Team: team, Name: parts[1], Tag: parts[2], Digest: parts[3]}
 	if image.Digest == "" {
 		image.Tag = cmp.Or(image.Tag, "latest")

@@ -98,7 +98,7 @@ func (t *Task) normalizeCompanions(p *problems) {
 	}
 	names := map[string]bool{}
 	for _, m := range t.Members() {
-		p.require(containerName.MatchString(m.Name) && !names[m.Name],
+		p.require(containerName().MatchString(m.Name) && !names[m.Name],
 			"task %.63q needs a name of its own, with up to 63 lowercase letters, digits and dashes", m.Name)
 		names[m.Name] = true
 		m.checkSharing(p, t)

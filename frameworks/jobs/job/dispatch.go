@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 const dispatchMark = "/dispatch-"
@@ -21,7 +23,7 @@ const (
 )
 
 var (
-	parameterName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
+	parameterName = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,63}$`)
 	dispatchID    = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?$`)
 )
 
@@ -63,7 +65,7 @@ func (s *Spec) normalizeParameters(p *problems) {
 	for _, param := range s.Parameters {
 		name := param.Name
 		namesToken := slices.ContainsFunc(s.Task.Identities, func(id Identity) bool { return id.Env == name })
-		p.require(parameterName.MatchString(name) && !strings.HasPrefix(name, "MEZZO_") && !strings.HasPrefix(name, "MESOS_"),
+		p.require(parameterName().MatchString(name) && !strings.HasPrefix(name, "MEZZO_") && !strings.HasPrefix(name, "MESOS_"),
 			"parameter %.40q: a name has letters, digits and underscores, and doesn't begin with a digit, MEZZO_ or MESOS_", name)
 		p.require(!seen[name] && !s.Task.setsVariable(name) && !namesToken, "parameter %.40q has the name of another parameter or variable", name)
 		p.require(param.Default == nil || !strings.Contains(*param.Default, "\x00"), "the value of parameter %.40q has a zero byte", name)

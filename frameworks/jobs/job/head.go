@@ -38,7 +38,7 @@ func (s *Spec) checkDispatches(p *problems) {
 	p.between("the number of dispatches", len(s.Task.Dispatches), 0, maxBlocks)
 	seen := map[string]bool{s.Name: true}
 	for _, name := range s.Task.Dispatches {
-		p.require(len(name) <= maxParameterized && jobName.MatchString(name) && !seen[name],
+		p.require(len(name) <= maxParameterized && jobName().MatchString(name) && !seen[name],
 			"dispatches must name other jobs, each once, not %.80q", name)
 		seen[name] = true
 	}

@@ -30,7 +30,7 @@ func (s *State) instancesUnder(prefix string, most int) (found []*Instance) {
 // another host. A job that needs a name must use an alias, which the policies check.
 func (i *Instance) NoteHostname(t *Task, container string) {
 	name := strings.ToLower(container)
-	if t.Hostname == "" && len(t.Networks) > 0 && hostname.MatchString(name) {
+	if t.Hostname == "" && len(t.Networks) > 0 && hostname().MatchString(name) {
 		i.Hostname = name
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/robfig/cron/v3"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/regexcost"
 )
 
@@ -30,8 +30,8 @@ const (
 )
 
 var (
-	jobName  = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?([./][a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$`)
-	portName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,61}$`)
+	jobName  = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?([./][a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)*$`)
+	portName = lazyregexp.New(`^[a-z0-9][a-z0-9_-]{0,61}$`)
 )
 
 // problems collects what is wrong with a spec.
@@ -92,7 +92,7 @@ func (s *Spec) Normalize() error {
 }
 
 func (s *Spec) normalize(p *problems) {
-	p.require(len(s.Name) <= 128 && jobName.MatchString(s.Name), `a name has up to 128 lowercase letters, digits and dashes, such as "web" or "shop/db-1"`)
+	p.require(len(s.Name) <= 128 && jobName().MatchString(s.Name), `a name has up to 128 lowercase letters, digits and dashes, such as "web" or "shop/db-1"`)
 	p.choice("type", (*string)(&s.Type), string(Service), string(Batch), string(System))
 	s.normalizeAutoscale(p)
 	s.Count, s.Update, s.Restart = cmp.Or(s.Count, new(1)), cmp.Or(s.Update, &Update{}), cmp.Or(s.Restart, &Restart{})
@@ -203,7 +203,7 @@ func (t *Task) normalizePorts(p *problems) {
 	names, protocols := map[string]bool{}, map[int]string{}
 	for i := range t.Ports {
 		port := &t.Ports[i]
-		p.require(portName.MatchString(port.Name), "port %.40q: a name has lowercase letters, digits and dashes", port.Name)
+		p.require(portName().MatchString(port.Name), "port %.40q: a name has lowercase letters, digits and dashes", port.Name)
 		p.choice("port.protocol", &port.Protocol, "tcp", "udp", "tcp,udp")
 		if port.Static != 0 {
 			protocols[port.Static] += port.Protocol

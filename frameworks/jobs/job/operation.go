@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // OperationKind says what an Operation does with a volume.
@@ -101,7 +103,7 @@ type VolumeRequest struct {
 
 var (
 	operationID = regexp.MustCompile(`^[a-z0-9]{0,20}$`)
-	snapshotID  = regexp.MustCompile(`^([0-9a-f]{4,64}|latest)?$`)
+	snapshotID  = lazyregexp.New(`^([0-9a-f]{4,64}|latest)?$`)
 )
 
 // Check returns an error if the request is malformed. It doesn't look at the volume.
@@ -114,7 +116,7 @@ func (r *VolumeRequest) Check() error {
 		problem = "only a restore can take its data from another volume, and that must have another name"
 	case !operationID.MatchString(r.ID):
 		problem = "an operation's ID has up to 20 lowercase letters and digits"
-	case !snapshotID.MatchString(r.Snapshot):
+	case !snapshotID().MatchString(r.Snapshot):
 		problem = fmt.Sprintf("%.80q isn't the ID of a backup; `mezzo job volume list %.100s` shows them", r.Snapshot, r.Volume)
 	case r.Size != "" && !localSize.MatchString(r.Size):
 		problem = fmt.Sprintf(`the size must be like "500MB" or "20GiB", not %.40q`, r.Size)

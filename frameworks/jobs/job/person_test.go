@@ -16,7 +16,7 @@ func TestSimilarPeopleHaveDifferentWorkspaces(t *testing.T) {
 	seen := map[string]string{}
 	for _, person := range people {
 		name := WorkspaceName(person)
-		if other, taken := seen[name]; taken || !jobName.MatchString(name) {
+		if other, taken := seen[name]; taken || !jobName().MatchString(name) {
 			t.Errorf("%q gets the name %q, which is invalid or also that of %q", person, name, other)
 		}
 		seen[name] = person

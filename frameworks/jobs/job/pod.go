@@ -2,9 +2,10 @@ package job
 
 import (
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // Container is one task of a pod. A pod is a Task that has Containers, and each of its instances runs as a task group.
@@ -78,7 +79,7 @@ const (
 	MinExecutorDisk = 1
 )
 
-var containerName = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var containerName = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 func (t *Task) normalizeContainers(p *problems) {
 	const roundingError = 1e-6
@@ -99,7 +100,7 @@ func (t *Task) normalizeContainers(p *problems) {
 	left, names, ports := *t, map[string]bool{}, map[string]bool{}
 	for n := range t.Containers {
 		c, own := &t.Containers[n], problems{}
-		own.require(containerName.MatchString(c.Name) && !names[c.Name], "it needs a name of its own, with up to 63 lowercase letters, digits and dashes")
+		own.require(containerName().MatchString(c.Name) && !names[c.Name], "it needs a name of its own, with up to 63 lowercase letters, digits and dashes")
 		own.require(c.ShareCgroups == t.Containers[0].ShareCgroups, "all containers must share their cgroups, or none")
 		for _, name := range c.Ports {
 			own.require(name != "" && t.PortIndex(name) >= 0 && !ports[name], "port %.40q must be one of the pod's that no other container has", name)

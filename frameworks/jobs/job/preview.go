@@ -38,7 +38,7 @@ func (s *Spec) MissingSecret(name string) error {
 }
 
 func (s *Spec) checkPreview(p *problems) {
-	isValid := s.Preview && len(s.PreviewOf) <= 128 && jobName.MatchString(s.PreviewOf) && strings.Contains(s.Name, "/")
+	isValid := s.Preview && len(s.PreviewOf) <= 128 && jobName().MatchString(s.PreviewOf) && strings.Contains(s.Name, "/")
 	p.require(s.PreviewOf == "" || isValid, `preview_of is a name such as "shop", and needs preview = true and a job in a group`)
 }
 

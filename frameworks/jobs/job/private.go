@@ -3,11 +3,11 @@ package job
 import (
 	"cmp"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // DefaultPrivateNetwork is the private network of a preview's job that names none.
@@ -19,7 +19,7 @@ const previewPrefix = "preview:"
 // maxPrivateNames limits a job's entries in the index of names.
 const maxPrivateNames = 128
 
-var privateNetworkName = regexp.MustCompile(`^[a-zA-Z0-9._-]{1,128}$`)
+var privateNetworkName = lazyregexp.New(`^[a-zA-Z0-9._-]{1,128}$`)
 
 // PrivateNetwork keeps a team's containers apart: two tasks with such blocks reach each other only if they share a network.
 // See docs/networks.md#keep-a-teams-jobs-apart.
@@ -50,7 +50,7 @@ func (s *Spec) normalizePrivateNetworks(p *problems) {
 	slices.SortFunc(t.PrivateNetworks, order)
 	for n := range t.PrivateNetworks {
 		network := &t.PrivateNetworks[n]
-		p.require(privateNetworkName.MatchString(network.Name),
+		p.require(privateNetworkName().MatchString(network.Name),
 			"a private network's name has up to 128 letters, digits, dots, dashes and underscores, not %.40q", network.Name)
 		p.require(n == 0 || order(t.PrivateNetworks[n-1], *network) != 0, "the private network %.40q is listed twice", network.Name)
 		network.Aliases = normalizeAliases(p, network.Aliases)

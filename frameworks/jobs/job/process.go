@@ -2,12 +2,13 @@ package job
 
 import (
 	"reflect"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
-var hostname = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$`)
+var hostname = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$`)
 
 // PullsWithSecret reports whether the task's image needs a secret.
 func (t *Task) PullsWithSecret() bool {
@@ -29,7 +30,7 @@ func DockerArguments(j *Job, next *Spec) bool {
 
 // checkProcess validates the settings that override an image's settings.
 func (t *Task) checkProcess(p *problems) {
-	validHostname := t.Hostname == "" || t.Hostname == idAsHostname || hostname.MatchString(t.Hostname)
+	validHostname := t.Hostname == "" || t.Hostname == idAsHostname || hostname().MatchString(t.Hostname)
 	p.require(validHostname, "hostname can have up to 63 letters, digits, dots and dashes, not %.70q", t.Hostname)
 	if t.WorkingDir != "" {
 		p.require(t.Image != "", "working_dir needs an image; without one, the task runs in its sandbox")

@@ -1,16 +1,17 @@
 package job
 
 import (
-	"regexp"
 	"slices"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
-var resourceName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_./-]{0,62}$`)
+var resourceName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9_./-]{0,62}$`)
 
 func (t *Task) normalizeResources(p *problems) {
 	p.between("the number of resources", len(t.Resources), 0, maxBlocks)
 	for name, amount := range t.Resources {
-		p.require(resourceName.MatchString(name), "resources: %.70q isn't the name of a resource", name)
+		p.require(resourceName().MatchString(name), "resources: %.70q isn't the name of a resource", name)
 		p.require(!slices.Contains([]string{"cpus", "mem", "disk", "gpus", "ports"}, name), "resources: %.70s has its own setting in the task", name)
 		p.require(amount >= 0.001 && amount <= 1e9, "resources: %.70s must be between 0.001 and 1000000000", name)
 	}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/idna"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // The values of Route.TLS.
@@ -81,7 +82,7 @@ const (
 // Hosts and paths go into the proxy's configuration, so these patterns exclude all characters that are special there.
 var (
 	// The last label begins with a letter, which rules out IP addresses.
-	routeHost = regexp.MustCompile(`^(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	routeHost = lazyregexp.New(`^(\*\.)?([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?\.)*[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
 	routePath = regexp.MustCompile(`^(/[A-Za-z0-9._~-]+)+$`)
 )
 
@@ -93,7 +94,7 @@ func (r Route) Valid() bool {
 	return validHost(r.Host) && validPath(r.Path)
 }
 
-func validHost(host string) bool { return len(host) <= maxHost && routeHost.MatchString(host) }
+func validHost(host string) bool { return len(host) <= maxHost && routeHost().MatchString(host) }
 
 func validPath(path string) bool {
 	dotted := strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../")

@@ -59,7 +59,7 @@ type Templated struct {
 }
 
 // ValidName reports whether name is a valid job name.
-func ValidName(name string) bool { return len(name) <= 128 && jobName.MatchString(name) }
+func ValidName(name string) bool { return len(name) <= 128 && jobName().MatchString(name) }
 
 // Templates returns the task's template files, then any files generated for its FrontDoor (HAProxy). Rendering.Files has the same order.
 func (t *Task) Templates() (all []File) {

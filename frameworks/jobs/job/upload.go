@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"path"
 	"path/filepath"
-	"regexp"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // Upload is a folder or file of the user's machine that is sent with the job.
@@ -35,10 +36,10 @@ type Upload struct {
 	Omit string `json:"-"`
 }
 
-var digest = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+var digest = lazyregexp.New(`^sha256:[0-9a-f]{64}$`)
 
 // ValidDigest reports whether s can be an Upload's Digest.
-func ValidDigest(s string) bool { return digest.MatchString(s) }
+func ValidDigest(s string) bool { return digest().MatchString(s) }
 
 // checkUploads validates a task's uploads. A digest is optional, because the CLI normalizes a job before it packs the folders.
 func (t *Task) checkUploads(p *problems) {

@@ -3,15 +3,16 @@ package docker
 import (
 	"errors"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
 
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 )
 
 // plainName matches the names of hosts, networks and runtimes.
-var plainName = regexp.MustCompile(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]{0,252}$`)
+var plainName = lazyregexp.New(`^[a-zA-Z0-9_][a-zA-Z0-9_.-]{0,252}$`)
 
 // Host is a line of /etc/hosts.
 type Host struct {
@@ -30,7 +31,7 @@ func (o *Options) host(value string) error {
 		address = address[1 : len(address)-1]
 	}
 	const longestAddress = 64
-	if !plainName.MatchString(name) || len(address) > longestAddress {
+	if !plainName().MatchString(name) || len(address) > longestAddress {
 		return errHost
 	}
 	ip, err := netip.ParseAddr(address)
@@ -52,7 +53,7 @@ var networkModes = map[string]mesos.ContainerInfo_DockerInfo_Network{
 // network applies the network parameter: host, bridge, none, or a network's name. Frameworks send HOST mode even if the
 // user hasn't chosen it, so the parameter overrides that mode.
 func (t *translation) network(value string) error {
-	if !plainName.MatchString(value) {
+	if !plainName().MatchString(value) {
 		return errors.New("want host, bridge, none or the name of a network; to share a network between containers, use a task group")
 	}
 	c := t.Container

@@ -12,7 +12,7 @@ func (o *Options) runtime(value string) error {
 		o.Runtime = ""
 	case value == "nvidia":
 		return errors.New("use " + gpuResource)
-	case !plainName.MatchString(value):
+	case !plainName().MatchString(value):
 		return errors.New("want the name of one of isolator-oci's runtimes")
 	default:
 		o.Runtime = value
