@@ -190,7 +190,7 @@ var jobRoutes = []route{
 		pattern: "GET /v1/queue", id: "listQueue", summary: "List the waiting jobs of all teams, as far as you may view them",
 		audience: signedIn, response: "[]api.QueuedJob",
 	},
-	{pattern: "GET /v1/teams", id: "listTeams", summary: "List the teams that you may use", audience: signedIn, response: "api.viewer"},
+	{pattern: "GET /v1/teams", id: "listTeams", summary: "List the teams that you may use", audience: signedIn, response: "apiserver.viewer"},
 	{pattern: "GET /v1/members", id: "listSchedulers", summary: "List the schedulers. Only admins may", audience: signedIn, response: "[]group.Member"},
 	{
 		pattern: "GET /v1/backup", id: "getBackup", summary: "Get a backup, which includes all secrets. Only admins may",
