@@ -53,7 +53,6 @@ type world struct {
 	cover  Coverage
 	log    *slog.Logger
 	steps  int
-	popped int
 	broken error
 	// calm is set once the faults have stopped.
 	calm bool
@@ -155,7 +154,6 @@ func (w *world) advance() bool {
 		return false
 	}
 	w.now = e.at
-	w.popped++
 	e.do()
 	return true
 }

@@ -209,14 +209,3 @@ func ByIndex(state *job.State, name string, view View) (_ []Endpoint, _ []*job.I
 	slices.SortStableFunc(instances, func(a, b *job.Instance) int { return a.Index - b.Index })
 	return endpointsOf(j, instances, view), instances, true
 }
-
-// OnCluster is like ByIndex from Inside, but leaves out the instances that have no address on the network cluster.
-func OnCluster(state *job.State, name string) (endpoints []Endpoint, instances []*job.Instance, found bool) {
-	all, listed, found := ByIndex(state, name, Inside)
-	for n, i := range listed {
-		if all[n].Address == i.IP && state.Job(name).TaskOf(i).OnCluster() {
-			endpoints, instances = append(endpoints, all[n]), append(instances, i)
-		}
-	}
-	return endpoints, instances, found
-}

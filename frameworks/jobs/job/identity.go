@@ -24,15 +24,6 @@ type Identity struct {
 	Mode Mode `json:"mode,omitempty" hcl:"mode,optional"`
 }
 
-// AllIdentities returns the identities of the task and its containers.
-func (t *Task) AllIdentities() []Identity {
-	all := slices.Clip(t.Identities)
-	for n := range t.Containers {
-		all = append(all, t.Containers[n].Task.Identities...)
-	}
-	return all
-}
-
 func (t *Task) normalizeIdentities(p *problems) {
 	for _, s := range t.Secrets {
 		p.require(s.Plugin || s.Key == "", "secret %.40q: key needs plugin = true", s.Name)

@@ -39,9 +39,8 @@ type State struct {
 	// GCDelay is how long sandboxes are kept after their containers have ended, with the disk as full as it is.
 	GCDelay time.Duration
 
-	// Master is the master that the agent is connected to, or nil. MasterAddress is the address that the agent dialed.
-	Master        *mesos.MasterInfo
-	MasterAddress string
+	// Master is the master that the agent is connected to, or nil.
+	Master *mesos.MasterInfo
 	// Registered reports whether that master has registered the agent.
 	Registered bool
 	// WithoutMaster is when the agent lost its registration, or started if it never had one. It's zero while the agent

@@ -20,14 +20,14 @@ import (
 type merge struct {
 	view
 
-	base, result     listing
+	result           listing
 	removals, writes []string
 	conflicts, kept  []string // both sides have changed these files; Git ignores those that are kept
 	databases        []string
 }
 
 func (u *update) merge(base listing) *merge {
-	m := &merge{view: u.newView(), base: base, result: listing{}}
+	m := &merge{view: u.newView(), result: listing{}}
 	maps.Copy(m.result, base)
 	for name := range u.next {
 		folder, file := path.Split(name)

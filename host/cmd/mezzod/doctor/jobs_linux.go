@@ -130,7 +130,7 @@ func (a jobsAPI) purge(ctx context.Context, name string) error {
 		return err
 	}
 	var volumes []struct{ Name string }
-	if err := a.call(ctx, "/v1/volumes", nil, &volumes); err != nil && !leader.IsStatus(err, http.StatusNotFound) {
+	if err := a.call(ctx, "/v1/volumes", nil, &volumes); err != nil {
 		return err
 	}
 	for _, v := range volumes {

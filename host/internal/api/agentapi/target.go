@@ -21,11 +21,11 @@ import (
 // target is a container that calls can be about: an executor's, that of a task in a group, or one that a client has launched.
 type target struct {
 	auth.Container
-	id, sandbox string // id is the containerizer's
-	resources   resource.Resources
-	executor    *agent.Executor  // nil in a standalone container
-	launched    *adhoc.Container // nil unless a client has launched it
-	ended       bool
+	id        string // the containerizer's
+	resources resource.Resources
+	executor  *agent.Executor  // nil in a standalone container
+	launched  *adhoc.Container // nil unless a client has launched it
+	ended     bool
 }
 
 // handle identifies the container of an authorized call. The call may then wait for a long time, and a target would keep all of
@@ -132,7 +132,7 @@ func executorTarget(x *agent.Executor, object *auth.Executor) *target {
 	object.User = x.Choice.User(object.User) // whoever enters the container gets the image's user, not the framework's
 	t := &target{
 		Container: auth.Container{Name: x.Container, User: object.User, Trust: x.Choice.Trust, Owner: object.Framework.Principal, Executor: object},
-		id:        x.Container, sandbox: x.Directory, executor: x, ended: x.State == agent.ExecutorTerminated,
+		id:        x.Container, executor: x, ended: x.State == agent.ExecutorTerminated,
 	}
 	t.resources = resource.Sum(slices.Concat(x.Queued, x.Tasks), func(task **agent.Task) resource.Resources { return (*task).Resources })
 	if !x.CommandTask {
@@ -163,7 +163,7 @@ func (t *target) tasks() []*agent.Task {
 func (t *target) withTask(task *agent.Task) *target {
 	return &target{
 		Container: auth.Container{Name: task.Container, User: task.Choice.User(task.User), Trust: task.Choice.Trust, Owner: t.Owner, Executor: t.Executor},
-		id:        task.Container, sandbox: task.Directory, resources: task.Resources, executor: t.executor,
+		id:        task.Container, resources: task.Resources, executor: t.executor,
 		ended: !slices.Contains(t.executor.Tasks, task) && !slices.Contains(t.executor.Queued, task),
 	}
 }
@@ -172,7 +172,7 @@ func (t *target) withTask(task *agent.Task) *target {
 func (t *target) withLaunched(c *adhoc.Container) *target {
 	return &target{
 		Container: auth.Container{Name: c.Name, User: c.User, Owner: c.Owner, Executor: t.Executor},
-		id:        c.ID, sandbox: c.Sandbox, resources: c.Resources, executor: t.executor, launched: c, ended: c.End() != nil,
+		id:        c.ID, resources: c.Resources, executor: t.executor, launched: c, ended: c.End() != nil,
 	}
 }
 

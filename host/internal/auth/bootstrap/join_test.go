@@ -63,7 +63,7 @@ func TestUsesAreCounted(t *testing.T) {
 	wantError(t, err, "is used up")
 
 	before := must(m.client().Get(ctx, join.TokensKey))
-	name := must(Name(joined[0].WorkDir))
+	name := nameOf(must(joined[0].readAgentKey()))
 	check(t, os.Rename(store(joined[0].WorkDir).File, joined[0].pendingKey())) // as if the answer had never arrived
 	must(Try(ctx, token, joined[0]))
 	if again := must(Join(ctx, token, joined[0])); again.Name != name || !slices.Equal(again.Masters, []string{m.http}) {

@@ -46,15 +46,6 @@ func AgentCAFile(workDir string) string { return store(workDir).CAFile }
 // HasCertificate reports whether the agent in a work_dir is enrolled.
 func HasCertificate(workDir string) bool { return store(workDir).Exists() }
 
-// Name returns the name in an enrolled agent's certificate. The error is fs.ErrNotExist if the agent has no key.
-func Name(workDir string) (string, error) {
-	key, err := Machine{WorkDir: workDir}.readAgentKey()
-	if err != nil {
-		return "", err
-	}
-	return nameOf(key), nil
-}
-
 func nameOf(key *ecdsa.PrivateKey) string {
 	der, _ := x509.MarshalPKIXPublicKey(key.Public()) // every ECDSA key can be encoded
 	sum := sha256.Sum256(der)

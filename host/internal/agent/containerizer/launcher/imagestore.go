@@ -27,7 +27,7 @@ type imageRecord struct {
 	Name   string   `json:"name"`
 	Digest string   `json:"digest"`
 	Layers []string `json:"layers"`
-	// InStore says that the store keeps its own record of the container. Older releases read this field, for example after a rollback.
+	// InStore says that the store keeps its own record of the container. If it's false, imageUsers tells the store about the image.
 	InStore bool `json:"in_store,omitempty"`
 }
 

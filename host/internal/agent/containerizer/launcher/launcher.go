@@ -97,7 +97,7 @@ func New(c Config) (*Launcher, error) {
 	l.builtIn = newIsolatorState(c.Runtime)
 	l.builtIn.builtIn = true
 	l.shippers = newShippers(c)
-	l.volumes = newVolumes(c.Instance, c.Volumes)
+	l.volumes = newVolumes(c.Volumes)
 	for _, i := range c.Isolators {
 		l.isolators = append(l.isolators, newIsolatorState(i))
 	}

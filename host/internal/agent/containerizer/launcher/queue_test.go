@@ -45,7 +45,7 @@ func TestCleanUpsTakeTurns(t *testing.T) {
 		plugin := &stuckIsolator{}
 		state := newIsolatorState(containerizer.IsolatorInstance{Name: "stuck", Isolator: plugin})
 		close(state.ready)
-		l := &Launcher{ctx: t.Context(), isolators: []*isolatorState{state}, volumes: newVolumes("test", nil)}
+		l := &Launcher{ctx: t.Context(), isolators: []*isolatorState{state}, volumes: newVolumes(nil)}
 		var reported atomic.Int64
 		cleanUp := func(principal, id string) {
 			l.cleanUpInBackground(l.newContainer(id, record{Principal: principal}), isolatorPatience)

@@ -30,7 +30,7 @@ func TestSlowRecoveryLosesNoLimitation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		recovered := make(chan struct{})
-		l := &Launcher{ctx: t.Context(), volumes: newVolumes("test", nil), events: make(chan containerizer.Event, eventBuffer)}
+		l := &Launcher{ctx: t.Context(), volumes: newVolumes(nil), events: make(chan containerizer.Event, eventBuffer)}
 		l.config = Config{Logger: slog.New(slog.DiscardHandler), Store: forgetful{}, Recovered: recovered}
 		l.isolators = []*isolatorState{newIsolatorState(containerizer.IsolatorInstance{Isolator: &outOfMemory{}})}
 		c := l.newContainer("c", record{Launcher: "other", Exit: &exit{Known: true}})

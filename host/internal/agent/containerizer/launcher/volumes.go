@@ -26,8 +26,7 @@ const localDriver = "local"
 // volumes counts the containers that use each volume. A container counts from before the plugin is first called for it,
 // so the volume is given back whatever happens in between.
 type volumes struct {
-	instance string
-	plugins  []*volumePlugin
+	plugins []*volumePlugin
 
 	mu  sync.Mutex
 	all map[volumeID]*volumeUse
@@ -73,8 +72,8 @@ type volumeUse struct {
 	snapshotAt time.Time // when one last began or ended; guarded by volumes.mu
 }
 
-func newVolumes(instance string, plugins []containerizer.VolumePlugin) *volumes {
-	v := &volumes{instance: instance, all: map[volumeID]*volumeUse{}}
+func newVolumes(plugins []containerizer.VolumePlugin) *volumes {
+	v := &volumes{all: map[volumeID]*volumeUse{}}
 	for _, p := range plugins {
 		v.plugins = append(v.plugins, &volumePlugin{VolumePlugin: p, ready: make(chan struct{})})
 	}

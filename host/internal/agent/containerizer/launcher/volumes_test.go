@@ -66,7 +66,7 @@ func drivers(names ...string) func() []string { return func() []string { return 
 
 func newFakeVolumes(fails bool) (*fakeVolumes, *volumes) {
 	f := &fakeVolumes{mounted: map[string]bool{}, busy: map[string]bool{}, fails: fails}
-	v := newVolumes("agent", []containerizer.VolumePlugin{{Name: "fake", Drivers: drivers("fake"), Volumes: f}})
+	v := newVolumes([]containerizer.VolumePlugin{{Name: "fake", Drivers: drivers("fake"), Volumes: f}})
 	close(v.plugins[0].ready)
 	return f, v
 }
@@ -147,7 +147,7 @@ func TestBusyVolume(t *testing.T) {
 // A driver's own plugin mounts its volumes, whatever the order. Other drivers go to the plugin that takes all.
 func TestFindPlugin(t *testing.T) {
 	t.Parallel()
-	v := newVolumes("agent", []containerizer.VolumePlugin{
+	v := newVolumes([]containerizer.VolumePlugin{
 		{Name: "any", Drivers: drivers("*")}, {Name: "nfs", Drivers: drivers("nfs")}, {Name: "csi", Drivers: drivers("a.example.com", "b.example.com")},
 	})
 	for driver, want := range map[string]string{"nfs": "nfs", "b.example.com": "csi", "rclone": "any"} {
