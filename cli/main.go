@@ -77,12 +77,10 @@ func Main(root *cobra.Command) {
 	case errors.Is(err, syscall.EPIPE):
 		os.Exit(exitNotRead)
 	case !daemon:
-		fmt.Fprintf(os.Stderr, "mezzo: %s\n", escapeLines(savedlogin.Advise(err).Error()))
-		os.Exit(ExitFailed)
-	default:
-		fmt.Fprintf(os.Stderr, "mezzo: %s\n", escapeLines(err.Error()))
-		os.Exit(ExitFailed)
+		err = savedlogin.Advise(err)
 	}
+	fmt.Fprintf(os.Stderr, "mezzo: %s\n", escapeLines(err.Error()))
+	os.Exit(ExitFailed)
 }
 
 // stopSignals returns the signals that stop the command. SIGHUP doesn't stop daemons: it makes them reload their

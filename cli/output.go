@@ -10,12 +10,13 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/text"
 
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/table"
 )
 
 // tableWidth is how wide a table may be, in characters, without -o wide.
-const tableWidth = 100
+const tableWidth = cmdline.Width
 
 // Rows is the output of a command, as a table and as JSON.
 type Rows struct {

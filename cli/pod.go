@@ -30,15 +30,13 @@ labels, uris and volumes. They mean the same as the flags of 'mezzo run'.
 
 The exit code is that of the first task that fails, as for 'mezzo run'.`
 
-// NewPod returns the command `pod`. decode decodes the text of an HCL file into a struct with hcl tags. This package doesn't
-// import HCL, because all commands would then start more slowly.
-func NewPod(o *Options, decode func(path string, text []byte, into any) error) *cobra.Command {
+func newPod(o *Options) *cobra.Command {
 	var f runFlags
 	run := &cobra.Command{
 		Use: "run FILE", Short: "Run a group of tasks together", Long: podHelp, Args: Args(cobra.ExactArgs(1)),
 		Example: "  mezzo pod run examples/pod.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			job, err := readPod(a[0], decode, &f, o.ownName(cmd.Context()))
+			job, err := readPod(a[0], &f, o.ownName(cmd.Context()))
 			if err != nil {
 				return UsageError{err}
 			}

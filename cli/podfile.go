@@ -8,7 +8,10 @@ import (
 	"slices"
 	"uuid"
 
+	"github.com/hashicorp/hcl/v2/gohcl"
+
 	"github.com/mezzo-cluster/mezzo/host/client"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
@@ -52,14 +55,18 @@ type podTask struct {
 }
 
 // readPod returns the job that a file describes. f has the framework's user and role.
-func readPod(path string, decode func(string, []byte, any) error, f *runFlags, principal string) (client.Job, error) {
+func readPod(path string, f *runFlags, principal string) (client.Job, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
 		return client.Job{}, err
 	}
 	var pod podFile
-	if err := decode(path, text, &pod); err != nil {
-		return client.Job{}, err
+	body, problems := hclfile.Parse(path, text)
+	if !problems.HasErrors() {
+		problems = gohcl.DecodeBody(body, nil, &pod)
+	}
+	if problems.HasErrors() {
+		return client.Job{}, errors.Join(problems.Errs()...)
 	}
 	group, err := pod.group(f.user)
 	if err != nil {

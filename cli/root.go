@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -60,7 +60,7 @@ func Commands() []Command {
 	return []Command{
 		newRun, newMpirun, newKill, newExec, newAttach, newCp, newForward, newMaintenance, newMetrics, newPs, newLogs, newTail, newTop,
 		newEvents, newInspect, newAgents, newReserve, newUnreserve, newReservations, newVolumes, newProviders, newQuota, newWeights,
-		newUsage, newFrameworks, newExplain, newTeardown, newWhoami,
+		newUsage, newFrameworks, newExplain, newTeardown, newWhoami, newPod,
 	}
 }
 
@@ -90,10 +90,10 @@ func NewRoot(commands ...Command) (*cobra.Command, *Options) {
 	addProgress(root)
 	// Neither uses a template. A program that can run one keeps all exported methods of its types, which costs the daemons memory.
 	addVersionFlag(root)
-	wrapFlags(root)
+	cmdline.WrapFlags(root)
 	wrapHelp(root)
 	o.addCompletion(root)
-	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "wide", "json"}, cobra.ShellCompDirectiveNoFileComp))
+	_ = root.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(cmdline.Formats, cobra.ShellCompDirectiveNoFileComp))
 	return root, o
 }
 
@@ -142,26 +142,6 @@ func addVersionFlag(root *cobra.Command) {
 	}
 }
 
-// wrapFlags wraps the descriptions of flags in the usage of all commands.
-func wrapFlags(root *cobra.Command) {
-	unwrapped := root.UsageFunc()
-	root.SetUsageFunc(func(c *cobra.Command) error {
-		var usage strings.Builder
-		out := c.OutOrStderr()
-		c.SetOut(&usage)
-		defer c.SetOut(out)
-		if err := unwrapped(c); err != nil {
-			return err
-		}
-		text := usage.String()
-		for _, flags := range []*pflag.FlagSet{c.LocalFlags(), c.InheritedFlags()} {
-			text = strings.Replace(text, flags.FlagUsages(), flags.FlagUsagesWrapped(tableWidth), 1)
-		}
-		_, err := io.WriteString(out, text)
-		return err
-	})
-}
-
 // wrapHelp wraps the descriptions of a command and its subcommands. Paragraphs that are indented stay as they are.
 func wrapHelp(c *cobra.Command) {
 	paragraphs := strings.Split(c.Long, "\n\n")
@@ -184,17 +164,13 @@ func onlySubcommands(c *cobra.Command) {
 		if len(a) == 0 {
 			return nil
 		}
-		var names []string
-		for _, sub := range cmd.Commands() {
-			names = append(names, sub.Name())
-		}
-		return UsageError{fmt.Errorf("unknown command %[2]q for %[1]s%[3]s", cmd.CommandPath(), a[0], display.Suggest(a[0], names))}
+		return UsageError{cmdline.UnknownCommand(cmd, a[0])}
 	}
 }
 
 func (o *Options) check() error {
-	if !slices.Contains([]string{"table", "wide", "json"}, o.Output) {
-		return UsageError{fmt.Errorf("--output must be table, wide or json, not %q", o.Output)}
+	if err := cmdline.CheckFormat(o.Output); err != nil {
+		return UsageError{err}
 	}
 	return nil
 }

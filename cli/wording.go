@@ -2,7 +2,8 @@ package cli
 
 import (
 	"fmt"
-	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // Count returns "1 warning", "2 warnings" and so on.
@@ -14,12 +15,4 @@ func Count(n int, thing string) string {
 }
 
 // SomeOf joins the first 10 names, and says how many more there are.
-func SomeOf(names []string) string { return FirstOf(names, 10) }
-
-// FirstOf is like SomeOf, but the caller chooses how many names to show.
-func FirstOf(names []string, most int) string {
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
-}
+func SomeOf(names []string) string { return display.FirstOf(names, 10) }

@@ -5,50 +5,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 
 	"github.com/moby/term"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 func hasTerminal() bool { return term.IsTerminal(os.Stdin.Fd()) }
 
-// ask prints a question, and returns the next line of the standard input.
 func ask(ctx context.Context, question string) (string, error) {
-	fmt.Fprint(cli.Messages(ctx), question)
-	type result struct {
-		line string
-		err  error
-	}
-	answer := make(chan result, 1)
-	go func() {
-		line, err := readLine()
-		answer <- result{line, err}
-	}()
-	select {
-	case r := <-answer:
-		return r.line, r.err
-	case <-ctx.Done():
-		return "", ctx.Err()
-	}
-}
-
-// readLine reads one byte at a time, so that it doesn't consume the next answer.
-func readLine() (string, error) {
-	var line []byte
-	for b := make([]byte, 1); ; line = append(line, b[0]) {
-		_, err := io.ReadFull(os.Stdin, b)
-		switch {
-		case err != nil && len(line) == 0:
-			return "", fmt.Errorf("read your answer: %w", err)
-		case err != nil || b[0] == '\n':
-			return strings.TrimSuffix(string(line), "\r"), nil
-		}
-	}
+	return cmdline.Ask(ctx, os.Stdin, cli.Messages(ctx), question)
 }
 
 // askSecret is like ask, but the terminal doesn't show what is typed.

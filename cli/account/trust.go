@@ -14,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 )
 
 const handshakeTime = 10 * time.Second
@@ -98,7 +99,7 @@ func confirm(ctx context.Context, address string, ca *x509.Certificate) error {
 	if err != nil {
 		return err
 	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer == "y" || answer == "yes" || clusterca.Matches(ca, answer) {
+	if cmdline.IsYes(answer) || clusterca.Matches(ca, strings.ToLower(strings.TrimSpace(answer))) {
 		return nil
 	}
 	return errors.New("you haven't accepted the CA, so no secret was sent")

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -176,7 +176,6 @@ func rename(jobs []job.Spec, name string) {
 }
 
 func (i *installer) ask(ctx context.Context, f *jobfile.File, kept map[string]string) error {
-	lines, read := bufio.NewScanner(os.Stdin), make(chan bool, 1)
 	for _, v := range f.Variables {
 		question := fmt.Sprintf("%s (%s)", v.Description, v.Name)
 		_, stored := kept[v.Name]
@@ -186,18 +185,12 @@ func (i *installer) ask(ctx context.Context, f *jobfile.File, kept map[string]st
 			question += " [" + f.DefaultOf(v) + "]"
 		}
 		for _, done := i.values.Values[v.Name]; !done; {
-			fmt.Fprint(os.Stderr, printable(question), ": ")
-			go func() { read <- lines.Scan() }()
-			select {
-			case <-ctx.Done():
-				return ctx.Err()
-			case ok := <-read:
-				if !ok {
-					return fmt.Errorf("no value for %s", v.Name)
-				}
+			answer, err := cmdline.Ask(ctx, os.Stdin, os.Stderr, printable(question)+": ")
+			if err != nil {
+				return fmt.Errorf("no value for %s", v.Name)
 			}
-			if done = stored || v.Default != nil; strings.TrimSpace(lines.Text()) != "" {
-				i.values.Values[v.Name], done = lines.Text(), true
+			if done = stored || v.Default != nil; strings.TrimSpace(answer) != "" {
+				i.values.Values[v.Name], done = answer, true
 			}
 		}
 	}

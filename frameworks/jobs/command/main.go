@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	schedulergroup "github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -131,7 +131,7 @@ func (a *app) newRoot() *cobra.Command {
 		"`ADDRESS` of the job scheduler; separate several by commas (env MEZZO_SCHEDULER) (default: port 5055 of the masters)")
 	f.StringVar(&a.team, "team", os.Getenv("MEZZO_TEAM"), "`NAME` of your team, if you have several (env MEZZO_TEAM)")
 	f.StringVarP(&a.output, "output", "o", cmp.Or(os.Getenv("MEZZO_OUTPUT"), "table"), "`FORMAT`: table, wide or json (env MEZZO_OUTPUT)")
-	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", ".FlagUsagesWrapped 100"))
+	cmdline.WrapFlags(root)
 	return root
 }
 
@@ -145,8 +145,8 @@ func (a *app) newJob() *cobra.Command {
 }
 
 func (a *app) connect(cmd *cobra.Command, _ []string) error {
-	if !slices.Contains([]string{"table", "wide", "json"}, a.output) {
-		return fmt.Errorf("--output must be table, wide or json, not %q", a.output)
+	if err := cmdline.CheckFormat(a.output); err != nil {
+		return err
 	}
 	if cmd.Name() == "scheduler" { // a daemon doesn't depend on its operator's logins
 		a.logins.IgnoreSaved()
@@ -192,13 +192,12 @@ func command(usage, short, example string, run func(ctx context.Context, args []
 }
 
 func group(name, short string, commands ...*cobra.Command) *cobra.Command {
-	c := &cobra.Command{Use: name, Short: short, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }, SuggestionsMinimumDistance: 2}
+	c := &cobra.Command{Use: name, Short: short, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
 	c.Args = func(cmd *cobra.Command, args []string) error {
-		err := cobra.NoArgs(cmd, args)
-		if err != nil && len(cmd.SuggestionsFor(args[0])) > 0 {
-			return fmt.Errorf("%w; did you mean %q?", err, cmd.SuggestionsFor(args[0])[0])
+		if len(args) > 0 {
+			return cmdline.UnknownCommand(cmd, args[0])
 		}
-		return err
+		return nil
 	}
 	c.AddCommand(commands...)
 	return c

@@ -114,7 +114,7 @@ func (u *uploader) pack(ctx context.Context, w io.Writer, key packing, up *job.U
 		return err
 	}
 	for _, warning := range archive.Warnings {
-		fmt.Fprintln(os.Stderr, printable(fmt.Sprintf("warning: upload %q: %s", up.Source, warning)))
+		warn("warning: upload %q: %s", up.Source, warning)
 	}
 	up.Digest, up.File, u.packed[key] = archive.Digest, archive.File, archive
 	return nil
@@ -154,7 +154,7 @@ func (u *uploader) send(ctx context.Context, spec *job.Spec, up *job.Upload, arc
 		if archive.Files == 1 {
 			files = "1 file"
 		}
-		fmt.Fprintln(os.Stderr, printable(fmt.Sprintf("uploaded %q: %s, %s", up.Source, files, formatSize(archive.Size))))
+		warn("uploaded %q: %s, %s", up.Source, files, formatSize(archive.Size))
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func main() {
 }
 
 func newRoot() *cobra.Command {
-	commands := append(cli.Commands(), account.NewLogin, account.NewLogout, newUser, status.NewCommand, newWait, newPod, newFmt)
+	commands := append(cli.Commands(), account.NewLogin, account.NewLogout, newUser, status.NewCommand, newWait, newFmt)
 	for _, d := range delegated {
 		commands = append(commands, func(*cli.Options) *cobra.Command {
 			return delegate(&cobra.Command{Use: d.name, Short: d.short, GroupID: d.group}, d.run)

@@ -26,9 +26,12 @@ func Ends(text string, most int) string {
 const maxListed = 5
 
 // List joins the first few items for a log line, and says how many more there are.
-func List(all []string) string {
-	if len(all) <= maxListed {
+func List(all []string) string { return FirstOf(all, maxListed) }
+
+// FirstOf is like List, but the caller chooses how many items to show.
+func FirstOf(all []string, most int) string {
+	if len(all) <= most {
 		return strings.Join(all, ", ")
 	}
-	return fmt.Sprintf("%s and %d more", strings.Join(all[:maxListed], ", "), len(all)-maxListed)
+	return fmt.Sprintf("%s and %d more", strings.Join(all[:most], ", "), len(all)-most)
 }

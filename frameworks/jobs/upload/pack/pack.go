@@ -1,5 +1,5 @@
 // Package pack creates an upload's archive. The same files give the same bytes on every machine, because the archive has
-// only names, contents and executable bits, and no times or owners. Only the mezzo-jobs command imports this package.
+// only names, contents and executable bits, and no times or owners. Only the command line imports this package.
 package pack
 
 import (

@@ -16,6 +16,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/table"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -113,7 +114,7 @@ func daemonTable(daemons []fleet.DaemonStatus) string {
 		return cmp.Or(len(alike[b])-len(alike[a]), slices.Compare(alike[a], alike[b]))
 	})
 	for _, s := range setups[:min(len(setups), maxAgentRows)] {
-		row(fleet.AgentKind, s, cli.FirstOf(alike[s], 3))
+		row(fleet.AgentKind, s, display.FirstOf(alike[s], 3))
 	}
 	text := table.Plain(lines)
 	if more := len(setups) - maxAgentRows; more > 0 {
