@@ -59,12 +59,7 @@ func (o *Options) changingAgent(cmd *cobra.Command, result string, call func(*me
 func (o *Options) aboutAgent(cmd *cobra.Command, run func(c *client.Client, id string) error) *cobra.Command {
 	cmd.Long += "\n\nAGENT is a host name, an ID, or the beginning or end of an ID. For a missing agent, pass its whole host name or ID."
 	cmd.Args = Args(cobra.ExactArgs(1))
-	cmd.RunE = func(cmd *cobra.Command, names []string) error {
-		c, err := o.Client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
+	cmd.RunE = o.Connected(func(cmd *cobra.Command, c *client.Client, names []string) error {
 		a, err := c.FindAgent(cmd.Context(), names[0])
 		switch {
 		case errors.Is(err, client.ErrNotFound) && client.IsClusterID(names[0]):
@@ -83,7 +78,7 @@ func (o *Options) aboutAgent(cmd *cobra.Command, run func(c *client.Client, id s
 			return err
 		}
 		return run(c, id)
-	}
+	})
 	return cmd
 }
 

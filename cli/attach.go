@@ -28,12 +28,7 @@ func newAttach(o *Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "attach TASK", Short: "Connect to a task's input and output", GroupID: "work", Long: attachHelp,
 		Example: "  mezzo attach shell\n  mezzo attach --no-stdin shell", Args: Args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, a []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
 			ctx := cmd.Context()
 			task, among, err := c.FindNewestTask(ctx, a[0], framework)
 			if err != nil {
@@ -60,7 +55,7 @@ func newAttach(o *Options) *cobra.Command {
 				return con.exit(0, err)
 			}
 			return con.exit(box.Wait(ctx))
-		},
+		}),
 	}
 	con.addDetachFlag(cmd.Flags())
 	cmd.Flags().BoolVar(&watch, "no-stdin", false, "only watch the output")

@@ -28,7 +28,7 @@ func escapeBut(s, keep string) string {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(s[i:], string(utf8.RuneError)): // not UTF-8
 			fmt.Fprintf(&b, `\x%02x`, s[i])
-		case !unicode.IsGraphic(r) && !strings.ContainsRune(keep, r):
+		case invisible(r) && !strings.ContainsRune(keep, r):
 			quoted := strconv.QuoteRuneToASCII(r)
 			b.WriteString(quoted[1 : len(quoted)-1])
 		default:
@@ -42,6 +42,9 @@ func escapeBut(s, keep string) string {
 func plainASCII(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
+
+// invisible reports whether a character doesn't show up as itself.
+func invisible(r rune) bool { return !unicode.IsGraphic(r) }
 
 var (
 	// harmless matches the sequences that set colors or erase the line.

@@ -25,12 +25,7 @@ func newEvents(o *Options) *cobra.Command {
 		Long: `Prints a line for each change until Ctrl-C. If the master restarts or another one takes over, it continues there; changes in
 between are missing. With -o json, each line is an event of Mesos's operator API, beginning with the whole state.`,
 		Example: "  mezzo events\n  mezzo events --framework shop\n  mezzo events --agent node1      # as the agent sees them\n  mezzo events -o json",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			at, err := FindAgent(cmd.Context(), c, agent)
 			if err != nil {
 				return err
@@ -47,7 +42,7 @@ between are missing. With -o json, each line is an event of Mesos's operator API
 				return nil // Ctrl-C ends the output
 			}
 			return err
-		},
+		}),
 	}
 	AskAgent(cmd, &agent)
 	cmd.Flags().StringVar(&framework, "framework", "", "print only changes of the framework with this `NAME` or ID")

@@ -42,18 +42,13 @@ offers, or agents may lack something that it needs. It also shows why the master
 FRAMEWORK is a name, an ID, or the beginning or end of an ID. For the name of a role instead, it says why the role has
 less than its guarantee.`,
 		Example: "  mezzo explain web\n  mezzo explain eng/web   # a role\n  mezzo explain 0001      # a short ID from `mezzo frameworks`",
-		RunE: func(cmd *cobra.Command, a []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
 			rows, err := explain(cmd.Context(), c, a[0])
 			if err != nil {
 				return err
 			}
 			return o.Print(cmd.OutOrStdout(), rows)
-		},
+		}),
 	}
 }
 

@@ -51,12 +51,7 @@ func newTeardown(o *Options) *cobra.Command {
 
 FRAMEWORK is a name, an ID, or a short ID from 'mezzo frameworks'. If several frameworks match, none is removed.`,
 		Example: "  mezzo teardown shop\n  mezzo teardown 0003",
-		RunE: func(cmd *cobra.Command, a []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
 			f, err := c.FindFramework(cmd.Context(), a[0])
 			if err != nil {
 				return err
@@ -67,7 +62,7 @@ FRAMEWORK is a name, an ID, or a short ID from 'mezzo frameworks'. If several fr
 				return fmt.Errorf("remove framework %s: %w", name, err)
 			}
 			return o.Print(cmd.OutOrStdout(), Rows{Empty: "framework " + name + " was removed", Value: l})
-		},
+		}),
 	}
 }
 

@@ -48,12 +48,7 @@ killed.
 A task can be left over on an agent after its framework is gone. "mezzo ps --orphans" lists such tasks.
 To kill one, pass its full ID, and set --framework to its framework's full ID.`,
 		Example: "  mezzo kill web\n  mezzo kill web-1 web-2 --grace 0s        # SIGKILL at once\n  mezzo kill --no-wait run-3f2a9c41",
-		RunE: func(cmd *cobra.Command, names []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, names []string) error {
 			var grace *time.Duration
 			if cmd.Flags().Changed("grace") {
 				if f.grace < 0 {
@@ -62,7 +57,7 @@ To kill one, pass its full ID, and set --framework to its framework's full ID.`,
 				grace = &f.grace
 			}
 			return f.kill(cmd, o, c, names, grace)
-		},
+		}),
 	}
 	fl := cmd.Flags()
 	fl.StringVar(&f.framework, "framework", "", "`NAME` or ID of the tasks' framework, if several frameworks have tasks with that name")

@@ -87,12 +87,7 @@ leave. The master kills nothing until you run 'mezzo maintenance down'.`,
 func (o *Options) changingMachines(cmd *cobra.Command, path, result string, encode func([]*mesos.MachineID) ([]byte, error)) *cobra.Command {
 	cmd.Long += "\n\nMACHINE is the full host name of its agents, or the IP address that they advertise."
 	cmd.Args = Args(cobra.MinimumNArgs(1))
-	cmd.RunE = func(cmd *cobra.Command, names []string) error {
-		c, err := o.Client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
+	cmd.RunE = o.Connected(func(cmd *cobra.Command, c *client.Client, names []string) error {
 		ids, err := findMachines(cmd, c, names)
 		if err != nil {
 			return err
@@ -109,7 +104,7 @@ func (o *Options) changingMachines(cmd *cobra.Command, path, result string, enco
 			r.Notes = append(r.Notes, "machine "+name+" "+result)
 		}
 		return o.Print(cmd.OutOrStdout(), r)
-	}
+	})
 	return cmd
 }
 

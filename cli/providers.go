@@ -63,12 +63,7 @@ func newProviders(o *Options) *cobra.Command {
 
 // providerCommand makes a command send a call to the agent in its first argument.
 func (o *Options) providerCommand(cmd *cobra.Command, done string, call func(args []string) *agent.Call) *cobra.Command {
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		c, err := o.Client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
+	cmd.RunE = o.Connected(func(cmd *cobra.Command, c *client.Client, args []string) error {
 		a, err := c.FindAgent(cmd.Context(), args[0])
 		if err != nil {
 			return err
@@ -78,7 +73,7 @@ func (o *Options) providerCommand(cmd *cobra.Command, done string, call func(arg
 		}
 		fmt.Fprintln(cmd.OutOrStdout(), Escape(a.GetAgentInfo().GetHostname()+": provider "+args[1]+" "+done))
 		return nil
-	}
+	})
 	return cmd
 }
 

@@ -185,6 +185,18 @@ func (o *Options) Client() (*client.Client, error) {
 	return &client.Client{Client: c, ByID: o.byID}, err
 }
 
+// Connected returns a RunE function that gives run a client for the cluster, and closes it afterward.
+func (o *Options) Connected(run func(*cobra.Command, *client.Client, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		c, err := o.Client()
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		return run(cmd, c, args)
+	}
+}
+
 // Args returns a usage error with the command's syntax if check rejects the number of arguments. If the command has
 // ValidArgs, the first argument must be one of them.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {

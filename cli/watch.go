@@ -29,12 +29,7 @@ type lister func(ctx context.Context, c *client.Client, args []string) (Rows, er
 // Listing makes a command print what list returns, once or with --watch.
 func (o *Options) Listing(cmd *cobra.Command, list lister) *cobra.Command {
 	watch := cmd.Flags().BoolP("watch", "w", false, "keep the output up to date until Ctrl-C")
-	cmd.RunE = func(cmd *cobra.Command, a []string) error {
-		c, err := o.Client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
+	cmd.RunE = o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
 		next := func() (Rows, error) { return list(cmd.Context(), c, a) }
 		r, err := next()
 		switch {
@@ -47,7 +42,7 @@ func (o *Options) Listing(cmd *cobra.Command, list lister) *cobra.Command {
 			return err
 		}
 		return ExitError(ExitFailed)
-	}
+	})
 	return cmd
 }
 

@@ -22,12 +22,7 @@ func newWait(o *cli.Options) *cobra.Command {
 		Use: "wait", Short: "Wait until a cluster is ready for work", GroupID: "work", Args: cli.Args(cobra.NoArgs),
 		Long:    "Waits until the cluster has a leading master and enough active agents.",
 		Example: "  mezzo local & mezzo wait --process $! && mezzo run -- 'echo ready'",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
 			n, err := waitReady(ctx, c, agents, process)
@@ -37,7 +32,7 @@ func newWait(o *cli.Options) *cobra.Command {
 			return o.Print(cmd.OutOrStdout(), cli.Rows{
 				Header: []string{"state", "agents"}, Cells: [][]string{{"ready", fmt.Sprint(n)}}, Value: map[string]int{"agents": n},
 			})
-		},
+		}),
 	}
 	cmd.Flags().IntVar(&agents, "agents", agents, "`NUMBER` of agents to wait for")
 	cmd.Flags().IntVar(&process, "process", 0, "give up when the process with this `PID` ends")
