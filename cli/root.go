@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/cmdline"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -164,7 +165,11 @@ func onlySubcommands(c *cobra.Command) {
 		if len(a) == 0 {
 			return nil
 		}
-		return UsageError{cmdline.UnknownCommand(cmd, a[0])}
+		var names []string
+		for _, sub := range cmd.Commands() {
+			names = append(names, sub.Name())
+		}
+		return UsageError{fmt.Errorf("unknown command %[2]q for %[1]s%[3]s", cmd.CommandPath(), a[0], display.Suggest(a[0], names))}
 	}
 }
 

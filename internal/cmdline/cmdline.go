@@ -10,8 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 )
 
 // Width is how wide help and tables may be, in characters.
@@ -26,15 +24,6 @@ func CheckFormat(format string) error {
 		return fmt.Errorf("--output must be table, wide or json, not %q", format)
 	}
 	return nil
-}
-
-// UnknownCommand returns the error for a subcommand that cmd doesn't have.
-func UnknownCommand(cmd *cobra.Command, name string) error {
-	var names []string
-	for _, sub := range cmd.Commands() {
-		names = append(names, sub.Name())
-	}
-	return fmt.Errorf("unknown command %q for %s%s", name, cmd.CommandPath(), display.Suggest(name, names))
 }
 
 // WrapFlags wraps the descriptions of flags in the usage of all commands.

@@ -192,12 +192,13 @@ func command(usage, short, example string, run func(ctx context.Context, args []
 }
 
 func group(name, short string, commands ...*cobra.Command) *cobra.Command {
-	c := &cobra.Command{Use: name, Short: short, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	c := &cobra.Command{Use: name, Short: short, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }, SuggestionsMinimumDistance: 2}
 	c.Args = func(cmd *cobra.Command, args []string) error {
-		if len(args) > 0 {
-			return cmdline.UnknownCommand(cmd, args[0])
+		err := cobra.NoArgs(cmd, args)
+		if err != nil && len(cmd.SuggestionsFor(args[0])) > 0 {
+			return fmt.Errorf("%w; did you mean %q?", err, cmd.SuggestionsFor(args[0])[0])
 		}
-		return nil
+		return err
 	}
 	c.AddCommand(commands...)
 	return c
