@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
@@ -81,12 +82,7 @@ func sumOf(resources []*mesos.Resource, name string) (sum float64) {
 
 // request periodically tells the allocator which resources the job needs, until the job is launched or ctx ends.
 func (r *runner) request(ctx context.Context) {
-	for pause := RequestAfter; ; pause = RequestEvery {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
+	for pause := RequestAfter; backoff.Sleep(ctx, pause) == nil; pause = RequestEvery {
 		if !r.whileWaiting(func() {}) {
 			return
 		}

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // Watch removes what isn't needed: what earlier agents have left, old versions of images, and, when the disk is short of space,
@@ -34,9 +36,7 @@ func (s *Store) Watch(ctx context.Context) {
 		if err != nil {
 			s.config.Log.Warn("could not remove unused images", "error", err)
 		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, time.Second) != nil {
 			return
 		}
 	}

@@ -106,8 +106,7 @@ var (
 
 // explain adds a line number and advice to a compose-go error. To find the line, it has to parse the key out of the error's text.
 func (r *report) explain(err error) error {
-	var required *template.MissingRequiredError
-	if errors.As(err, &required) {
+	if required, ok := errors.AsType[*template.MissingRequiredError](err); ok {
 		return r.findVariable(required.Variable).wrap(fmt.Errorf("%w; set it in the environment or in .env", err))
 	}
 	var k key

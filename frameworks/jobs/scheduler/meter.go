@@ -6,6 +6,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // meterInterval is how often the usage of running instances is added to the stored ledger. Reports also count usage that isn't stored yet.
@@ -21,12 +22,7 @@ func (t *Team) startMeter(commit store.Commit) {
 // meter periodically adds the usage of running instances to the ledger. It doesn't do so at startup or while there is
 // no master, because instances that appear to be running at those times may have ended long ago.
 func (s *session) meter(ctx context.Context) error {
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(meterInterval):
-		}
+	for backoff.Sleep(ctx, meterInterval) == nil {
 		if s.team.Problem() != "" {
 			continue
 		}
@@ -34,6 +30,7 @@ func (s *session) meter(ctx context.Context) error {
 			return err
 		}
 	}
+	return ctx.Err()
 }
 
 // withTimes adds timestamps to a state change. If an instance ended while the scheduler was disconnected, its end time

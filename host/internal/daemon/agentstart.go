@@ -206,10 +206,7 @@ func (a *agentDaemon) machineConfig() (agent.Config, error) {
 	if err := a.inventory.Compatible(info, total); err != nil {
 		return agent.Config{}, err
 	}
-	random, err := newRandom()
-	if err != nil {
-		return agent.Config{}, err
-	}
+	random := newRandom()
 	own, err := taskUser(a.conf.SwitchUser)
 	if err != nil {
 		return agent.Config{}, err
@@ -347,12 +344,10 @@ func (a *agentDaemon) fitness() *inventory.Fitness {
 }
 
 // newRandom returns a randomly seeded source for IDs.
-func newRandom() (*rand.Rand, error) {
+func newRandom() *rand.Rand {
 	var seed [32]byte
-	if _, err := cryptorand.Read(seed[:]); err != nil {
-		return nil, fmt.Errorf("read random seed: %w", err)
-	}
-	return rand.New(rand.NewChaCha8(seed)), nil
+	_, _ = cryptorand.Read(seed[:]) // never fails
+	return rand.New(rand.NewChaCha8(seed))
 }
 
 // addPlugins gives the agent's runtime, hooks, loggers and secret plugin to its launcher.

@@ -9,6 +9,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/relay"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // openSockets opens the sockets for executors. shared is the folder of the socket that earlier releases used.
@@ -18,13 +19,8 @@ func (a *agentDaemon) openSockets(shared string) (*relay.Set, error) {
 
 // sweepSockets periodically closes the sockets of principals that have no executors, until ctx ends.
 func (a *agentDaemon) sweepSockets(ctx context.Context) {
-	for a.executors.sockets != nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Minute):
-			a.executors.sockets.Sweep(executorPrincipals(a.State()))
-		}
+	for a.executors.sockets != nil && backoff.Sleep(ctx, time.Minute) == nil {
+		a.executors.sockets.Sweep(executorPrincipals(a.State()))
 	}
 }
 

@@ -81,12 +81,10 @@ func (u *unpacker) all(r *tar.Reader, entry func(*tar.Header, io.Reader) error) 
 
 // plain removes the path from an error: the caller adds the entry's name.
 func plain(err error) error {
-	var inner *fs.PathError
-	if errors.As(err, &inner) {
+	if inner, ok := errors.AsType[*fs.PathError](err); ok {
 		return inner.Err
 	}
-	var link *os.LinkError
-	if errors.As(err, &link) {
+	if link, ok := errors.AsType[*os.LinkError](err); ok {
 		return link.Err
 	}
 	return err

@@ -195,8 +195,7 @@ func (p *policy) residual(ctx context.Context, s authorizer.Subject, action auth
 	t := newTranslation(left.Support)
 	t.gather = true
 	predicate, err := t.queries(left.Queries)
-	var m *translationError
-	if errors.As(p.inexact, &m) {
+	if m, ok := errors.AsType[*translationError](p.inexact); ok {
 		t.problems = append(t.problems, m)
 	}
 	if err == nil && len(t.problems) == 0 {

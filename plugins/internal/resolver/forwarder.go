@@ -21,6 +21,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 const (
@@ -82,10 +83,8 @@ func (f *forwarder) adopt(ctx context.Context) {
 			}
 		}
 		all = left
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, time.Second) != nil {
 			return
-		case <-time.After(time.Second):
 		}
 	}
 }

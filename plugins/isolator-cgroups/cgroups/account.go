@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 )
 
 // accountPrefix starts the name of a tenant's cgroup. No container's ID does.
@@ -149,7 +151,8 @@ func (i *Isolator) retire(g group) bool {
 
 // accountsOf returns the names of the tenants' cgroups next to a container.
 func (i *Isolator) accountsOf(g group) []string {
-	names, _ := folders(i.hierarchy.memory(group{root: g.root, instance: g.instance})) // if it can't be read, it can't be changed either
+	// A folder that can't be read can't be changed either.
+	names, _ := cgroupdir.Children(i.hierarchy.memory(group{root: g.root, instance: g.instance}))
 	return slices.DeleteFunc(names, func(name string) bool { return !isAccount(name) })
 }
 

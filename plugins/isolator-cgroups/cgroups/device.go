@@ -3,6 +3,7 @@
 package cgroups
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,9 +54,7 @@ func rulesOf(devices []isolator.Device) ([]rule, error) {
 		default:
 			return nil, sdk.Errorf(sdk.InvalidArgument, "device %s has the unknown type %q", d.Path, d.Type)
 		}
-		if r.access == "" {
-			r.access = everything
-		}
+		r.access = cmp.Or(r.access, everything)
 		rules = append(rules, r)
 	}
 	return rules, nil

@@ -123,8 +123,7 @@ func small(n *uint64) *uint32 {
 	if n == nil {
 		return nil
 	}
-	v := uint32(min(*n, 1<<32-1))
-	return &v
+	return new(uint32(min(*n, 1<<32-1)))
 }
 
 // seconds converts a number of time units to seconds.
@@ -132,6 +131,5 @@ func seconds(n *uint64, perSecond float64) *float64 {
 	if n == nil {
 		return nil
 	}
-	v := float64(*n) / perSecond
-	return &v
+	return new(float64(*n) / perSecond)
 }

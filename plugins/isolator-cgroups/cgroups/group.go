@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -34,25 +35,12 @@ func newGroup(root string, c isolator.Container) (group, error) {
 	return group{root: root, instance: c.Instance, id: c.ID}, nil
 }
 
-// makeFolder creates a cgroup and its parents. It tries several times, since a parent is removed when the last
-// container in it ends.
+// makeFolder creates a cgroup and its parents, unless it exists.
 func makeFolder(name string) error {
-	const mode, tries = 0o755, 20
-	var err error
-	for range tries {
-		if err = os.Mkdir(name, mode); err == nil || errors.Is(err, os.ErrExist) {
-			return nil
-		}
-		if !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		// If a parent disappears during MkdirAll, it returns either error.
-		err := os.MkdirAll(filepath.Dir(name), mode)
-		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, os.ErrExist) {
-			return err
-		}
+	if err := cgroupdir.Make(name); !errors.Is(err, os.ErrExist) {
+		return err
 	}
-	return err
+	return nil
 }
 
 // removeFolder removes a cgroup and its children, and kills their processes. errBusy means that some haven't ended yet.
@@ -135,22 +123,4 @@ func removeEmpty(below, name string) bool {
 		gone = true
 	}
 	return gone
-}
-
-// folders returns the names of a cgroup's direct children.
-func folders(name string) ([]string, error) {
-	entries, err := os.ReadDir(name)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	var out []string
-	for _, e := range entries {
-		if e.IsDir() {
-			out = append(out, e.Name())
-		}
-	}
-	return out, nil
 }

@@ -5,6 +5,8 @@ package cgroups
 import (
 	"fmt"
 	"path/filepath"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 )
 
 // protect sets memory.low on the agent's cgroup and on the cgroup that holds all agents, because a cgroup is only as protected
@@ -27,7 +29,7 @@ func (i *Isolator) protect(g group) {
 func sumProtection(folder string) error {
 	const tries = 10
 	for range tries {
-		children, err := folders(folder)
+		children, err := cgroupdir.Children(folder)
 		if err != nil {
 			return fmt.Errorf("list its children: %w", err)
 		}

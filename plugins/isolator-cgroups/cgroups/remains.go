@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -118,7 +119,7 @@ func (i *Isolator) balance(tenant group, claims []claim) balance {
 		return b
 	}
 	// The folder also has the containers that another process of this plugin has prepared, during a reload.
-	ids, err := folders(folder)
+	ids, err := cgroupdir.Children(folder)
 	if err != nil {
 		return balance{}
 	}

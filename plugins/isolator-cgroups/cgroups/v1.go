@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -256,7 +257,7 @@ func (h *separate) removeParents(g group) {
 func (h *separate) list(parent string) ([]string, error) {
 	var out []string
 	for _, at := range h.all {
-		names, err := folders(filepath.Join(at, parent))
+		names, err := cgroupdir.Children(filepath.Join(at, parent))
 		if err != nil {
 			return nil, err
 		}
@@ -388,8 +389,7 @@ func quotaOf(micros string) *float64 {
 	if err != nil || n < 0 {
 		return nil
 	}
-	v := float64(n) / periodMicros
-	return &v
+	return new(float64(n) / periodMicros)
 }
 
 func (h *separate) pids(path string) string { return filepath.Join(h.at["pids"], path) }

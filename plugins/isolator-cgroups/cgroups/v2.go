@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -158,7 +159,7 @@ func (h *unified) remove(g group) error {
 func (h *unified) removeParents(g group) { _ = removeEmpty(h.base, g.parent()) }
 
 func (h *unified) list(parent string) ([]string, error) {
-	return folders(filepath.Join(h.base, parent))
+	return cgroupdir.Children(filepath.Join(h.base, parent))
 }
 
 func (h *unified) paths(g group) []string { return []string{h.memory(g)} }

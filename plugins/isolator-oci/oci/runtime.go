@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 // runtime is an OCI runtime that has, or will have, one container.
@@ -151,9 +153,7 @@ func removeCgroup(ctx context.Context, folder string) error {
 				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
 			}
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, pause) != nil {
 			return err
 		}
 	}

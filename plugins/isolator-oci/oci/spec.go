@@ -153,9 +153,7 @@ func processOf(limits isolator.Confinement, sandbox string) (*specs.Process, err
 		User: specs.User{UID: limits.UID, GID: limits.GID, AdditionalGids: limits.GIDs},
 		Args: []string{firstPath, first.Argument}, Cwd: limits.Cwd, NoNewPrivileges: limits.NoNewPrivileges,
 	}
-	if p.Cwd == "" {
-		p.Cwd = sandbox
-	}
+	p.Cwd = cmp.Or(p.Cwd, sandbox)
 	if c := limits.Capabilities; c != nil {
 		p.Capabilities = &specs.LinuxCapabilities{
 			Bounding: c.Bounding, Effective: c.Effective, Inheritable: c.Inheritable, Permitted: c.Permitted, Ambient: c.Ambient,
@@ -272,10 +270,7 @@ func hooksOf(hooks []isolator.Hook) *specs.Hooks {
 // addDevices adds device files to the usual ones.
 func (c *Container) addDevices(devices []isolator.Device) {
 	for _, d := range devices {
-		mode := os.FileMode(d.FileMode)
-		if mode == 0 {
-			mode = 0o666
-		}
+		mode := cmp.Or(os.FileMode(d.FileMode), 0o666)
 		c.Spec.Linux.Devices = append(c.Spec.Linux.Devices, specs.LinuxDevice{
 			Path: d.Path, Type: d.Type, Major: d.Major, Minor: d.Minor, FileMode: &mode, UID: &d.UID, GID: &d.GID,
 		})

@@ -3,6 +3,7 @@
 package csi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -125,12 +126,8 @@ func (d *driver) greet(ctx context.Context) (stages bool, err error) {
 
 // capability returns how a task wants to use a volume.
 func (d *driver) capability(c volume.Capability) (*csi.VolumeCapability, error) {
-	if c.AccessMode == "" {
-		c.AccessMode = d.settings.AccessMode
-	}
-	if c.FsType == "" {
-		c.FsType = d.settings.FSType
-	}
+	c.AccessMode = cmp.Or(c.AccessMode, d.settings.AccessMode)
+	c.FsType = cmp.Or(c.FsType, d.settings.FSType)
 	mode := csi.VolumeCapability_AccessMode_Mode(csi.VolumeCapability_AccessMode_Mode_value[c.AccessMode])
 	if mode == csi.VolumeCapability_AccessMode_UNKNOWN {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "%.100q is not one of CSI's access modes, such as SINGLE_NODE_WRITER", c.AccessMode)

@@ -6,8 +6,8 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"os"
+	"uuid"
 
 	"golang.org/x/sys/unix"
 
@@ -29,9 +29,9 @@ func idOf(path string, info os.FileInfo) string {
 		return imageID(path)
 	}
 	if attribute(path, folderID) == "" {
-		random := make([]byte, 16)
-		_, _ = rand.Read(random) // it never fails
-		if unix.Setxattr(path, folderID, []byte(formatUUID(random)), unix.XATTR_CREATE) == nil && atomicfile.SyncDir(path) != nil {
+		var random uuid.UUID
+		_, _ = rand.Read(random[:]) // it never fails
+		if unix.Setxattr(path, folderID, []byte(random.String()), unix.XATTR_CREATE) == nil && atomicfile.SyncDir(path) != nil {
 			_ = unix.Removexattr(path, folderID) // never reveal an ID that a power failure could lose
 		}
 	}
@@ -39,16 +39,12 @@ func idOf(path string, info os.FileInfo) string {
 }
 
 func imageID(image string) string {
-	const magic, uuid = 0x38, 0x68 // offsets in ext4's superblock
+	const magic, id = 0x38, 0x68 // offsets in ext4's superblock
 	super, err := readSuperblock(image)
 	if err != nil || string(super[magic:magic+2]) != "\x53\xef" {
 		return ""
 	}
-	return formatUUID(super[uuid : uuid+16])
-}
-
-func formatUUID(b []byte) string {
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
+	return uuid.UUID(super[id : id+16]).String()
 }
 
 // renewID gives a copied image a new ID.

@@ -181,10 +181,5 @@ func withDefaults(name string, t team.Team, has func(key string) bool) team.Team
 
 // owns reports whether role is in roles, or is below one of them.
 func owns(roles []string, role string) bool {
-	for _, own := range roles {
-		if role == own || strings.HasPrefix(role, own+"/") {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(roles, func(own string) bool { return role == own || strings.HasPrefix(role, own+"/") })
 }

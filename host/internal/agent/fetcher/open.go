@@ -13,8 +13,7 @@ import (
 func openRegular(name string) (*os.File, error) {
 	file, err := plainfile.Follow(name)
 	if err != nil {
-		var inner *fs.PathError
-		if errors.As(err, &inner) {
+		if inner, ok := errors.AsType[*fs.PathError](err); ok {
 			err = inner.Err // the caller adds the URI
 		}
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/oversubscription"
 )
@@ -32,10 +33,8 @@ func Oversubscribe(ctx context.Context, p *plugin.Plugin, loop *effect.Loop[agen
 			log.Info("estimates resumed")
 		}
 		interval, failing = cmp.Or(next, min(interval, oversubscription.DefaultInterval)), err != nil
-		select {
-		case <-ctx.Done():
+		if backoff.Sleep(ctx, interval) != nil {
 			return
-		case <-time.After(interval):
 		}
 	}
 }

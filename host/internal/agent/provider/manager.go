@@ -8,7 +8,6 @@ package provider
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"uuid"
 
 	"google.golang.org/protobuf/proto"
 
@@ -144,10 +144,8 @@ func (m *Manager) identify(info *mesos.ResourceProviderInfo) (*mesos.ResourcePro
 }
 
 func newUUID() *mesos.UUID {
-	b := make([]byte, 16)
-	rand.Read(b) // never fails
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return &mesos.UUID{Value: b}
+	id := uuid.NewV4()
+	return &mesos.UUID{Value: id[:]}
 }
 
 // Known returns the providers that aren't marked gone, by ID. They may not be subscribed.

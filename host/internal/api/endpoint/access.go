@@ -10,12 +10,10 @@ import (
 // AccessError converts an error of host/internal/auth to a response: 403 if the request was denied, and 503 with Retry-After
 // if the authorizer didn't answer. It returns other errors unchanged.
 func AccessError(err error) error {
-	var denied *auth.DeniedError
-	if errors.As(err, &denied) {
+	if denied, ok := errors.AsType[*auth.DeniedError](err); ok {
 		return Errorf(http.StatusForbidden, "%s", denied.Error())
 	}
-	var down *auth.UnavailableError
-	if errors.As(err, &down) {
+	if down, ok := errors.AsType[*auth.UnavailableError](err); ok {
 		return Unavailable(auth.RetryAfter, "%s", down.Error())
 	}
 	return err

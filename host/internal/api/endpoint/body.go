@@ -48,8 +48,7 @@ func readBody(r *http.Request) ([]byte, error) {
 const spareRoom = 128
 
 func readError(err error) error {
-	var long *http.MaxBytesError
-	if errors.As(err, &long) {
+	if long, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return tooLong(long)
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"encoding/json"
 	"io"
 	"net/http"
 	"regexp"
@@ -60,6 +61,12 @@ func Message(w http.ResponseWriter, r *http.Request, media Media, m proto.Messag
 		_, err := out.Write(data)
 		return err
 	})
+}
+
+// RespondJSON responds with v as JSON, and tells caches not to store it.
+func RespondJSON(w http.ResponseWriter, r *http.Request, v any) error {
+	w.Header().Set("Cache-Control", "no-store")
+	return Respond(w, r, TypeJSON, func(out io.Writer) error { return json.NewEncoder(out).Encode(v) })
 }
 
 // Respond responds with a 200 and the body that write writes. An error that occurs before anything has been sent is

@@ -5,6 +5,7 @@
 package legacy
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -154,10 +155,7 @@ func FrameworkRoles(doc *document.Writer, info *mesos.FrameworkInfo) {
 			return
 		}
 	}
-	role := info.GetRole()
-	if role == "" {
-		role = resource.DefaultRole
-	}
+	role := cmp.Or(info.GetRole(), resource.DefaultRole)
 	doc.Str("role", role)
 }
 

@@ -31,5 +31,5 @@ func (a *API) searchAudit(w http.ResponseWriter, r *http.Request, who auth.Princ
 	if err != nil {
 		return err
 	}
-	return respondJSON(w, r, result)
+	return endpoint.RespondJSON(w, r, result)
 }

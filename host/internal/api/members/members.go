@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"slices"
@@ -113,7 +112,7 @@ func (a *API) read(path string, value func(context.Context, auth.Principal) (any
 		if err != nil {
 			return err
 		}
-		return respondJSON(w, r, v)
+		return endpoint.RespondJSON(w, r, v)
 	}
 }
 
@@ -142,16 +141,11 @@ func (a *API) audited(path, action string, do func(ctx context.Context, name str
 		if !dryRun || path == backupPath { // a backup has no dry run
 			a.Audit.Record(r.Context(), entry)
 		}
-		return respondJSON(w, r, result)
+		return endpoint.RespondJSON(w, r, result)
 	}
 	return endpoint.Route{
 		Path: path, Exact: true, Methods: []string{http.MethodPost}, Realm: masterapi.RealmWrite, NoGuests: true, Handler: endpoint.LeaderOnly(a, handle),
 	}
-}
-
-func respondJSON(w http.ResponseWriter, r *http.Request, v any) error {
-	w.Header().Set("Cache-Control", "no-store")
-	return endpoint.Respond(w, r, endpoint.TypeJSON, func(out io.Writer) error { return json.NewEncoder(out).Encode(v) })
 }
 
 // storeError gives an error of the store its HTTP status.

@@ -8,7 +8,6 @@ import (
 	"crypto/subtle"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -101,7 +100,7 @@ func (a *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 		}
 	}
 	w.Header().Set(replica.PoliciesHeader, a.Control.Revision().ID)
-	return respond(w, r, all)
+	return endpoint.RespondJSON(w, r, all)
 }
 
 func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, key document.Key) error {
@@ -121,7 +120,7 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 	if err := admit.From(r.Context()).Hold(2 * int64(len(d.Data))); err != nil { // account for the encoded response's memory
 		return err
 	}
-	return respond(w, r, d)
+	return endpoint.RespondJSON(w, r, d)
 }
 
 // read returns a document if the caller may read it. Policies usually allow every GET, so reads are authorized as POSTs.
@@ -189,7 +188,7 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 	if err != nil {
 		return err
 	}
-	return respond(w, r, answer)
+	return endpoint.RespondJSON(w, r, answer)
 }
 
 func readRequest(r *http.Request) (request replica.WriteRequest, err error) {
@@ -237,9 +236,4 @@ func storeError(err error) error {
 		return endpoint.Errorf(http.StatusRequestEntityTooLarge, "%v", err)
 	}
 	return err
-}
-
-func respond(w http.ResponseWriter, r *http.Request, v any) error {
-	w.Header().Set("Cache-Control", "no-store")
-	return endpoint.Respond(w, r, endpoint.TypeJSON, func(out io.Writer) error { return json.NewEncoder(out).Encode(v) })
 }

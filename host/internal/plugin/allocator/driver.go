@@ -221,8 +221,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	defer d.queue.close()
 	return plugin.Follow(ctx, func() (done bool, err error) {
 		err = d.runStream(ctx)
-		var failed *masterError
-		if errors.As(err, &failed) {
+		if failed, ok := errors.AsType[*masterError](err); ok {
 			return true, failed.err
 		}
 		if ctx.Err() == nil {

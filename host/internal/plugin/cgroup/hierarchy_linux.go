@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 )
 
 // mount is where cgroups are mounted: the single hierarchy of version 2, or a folder with a hierarchy for each
@@ -81,7 +83,7 @@ func (h *hierarchy) make(parent, name string) (_ *Group, err error) {
 		}
 	}()
 	for _, folder := range g.folders() {
-		if err := makeFolder(folder); err != nil {
+		if err := cgroupdir.Make(folder); err != nil {
 			return nil, err
 		}
 		made = append(made, folder)
@@ -97,23 +99,6 @@ func (h *hierarchy) make(parent, name string) (_ *Group, err error) {
 		}
 	}
 	return g, nil
-}
-
-// makeFolder creates a group, and its parents if necessary. It tries several times: when other groups are removed, by
-// this program or another, empty parents disappear with them.
-func makeFolder(folder string) error {
-	const mode, tries = 0o755, 20
-	var err error
-	for range tries {
-		if err = os.Mkdir(folder, mode); !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		above := os.MkdirAll(filepath.Dir(folder), mode)
-		if above != nil && !errors.Is(above, os.ErrNotExist) && !errors.Is(above, os.ErrExist) {
-			return above
-		}
-	}
-	return err
 }
 
 // write writes a value to a file of a group. The kernel accepts or rejects it immediately.

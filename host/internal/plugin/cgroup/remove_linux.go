@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -55,7 +56,7 @@ func (g *Group) removeParents() {
 // removeFolder tries once to kill everything in a group and its subgroups and to remove them. It fails while processes
 // are still dying.
 func removeFolder(folder string) error {
-	inner, err := subgroups(folder)
+	inner, err := cgroupdir.Children(folder)
 	if err != nil {
 		return err
 	}
@@ -69,21 +70,6 @@ func removeFolder(folder string) error {
 		return err
 	}
 	return nil
-}
-
-// subgroups returns the names of a group's direct children.
-func subgroups(folder string) ([]string, error) {
-	entries, err := os.ReadDir(folder)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, err
-	}
-	var names []string
-	for _, e := range entries {
-		if e.IsDir() {
-			names = append(names, e.Name())
-		}
-	}
-	return names, nil
 }
 
 // killMembers kills the processes of one group. It spares this process, which may still have a thread on its way out of
@@ -113,7 +99,7 @@ func Clear(parent string) error {
 	}
 	var names []string
 	for _, base := range h.all {
-		found, err := subgroups(filepath.Join(base, parent))
+		found, err := cgroupdir.Children(filepath.Join(base, parent))
 		if err != nil {
 			return fmt.Errorf("list remaining cgroups: %w", err)
 		}
