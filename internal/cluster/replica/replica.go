@@ -24,6 +24,8 @@ var (
 	Teams = document.Key{Owner: document.Host, Name: "teams"}
 	// Schedulers has the addresses of the job schedulers. The schedulers use it to form their Raft group.
 	Schedulers = document.Key{Owner: document.Host, Name: "schedulers"}
+	// ClusterFile has the settings and plugins of all machines. Every daemon can read it, so it has no secrets.
+	ClusterFile = document.Key{Owner: document.Host, Name: "cluster"}
 )
 
 // ErrNoLeader means that a change can't reach the leading master now. It may succeed later.

@@ -15,4 +15,6 @@ type Revisions struct {
 	// Secrets is the revision of the secrets in a master's credentials files. Computing it requires a key that only the
 	// masters have, so nobody else can use the revision to guess the secrets.
 	Secrets string `json:"secrets,omitempty"`
+	// Settings is nil for a daemon that doesn't follow the cluster's file.
+	Settings *SettingsReport `json:"settings,omitempty"`
 }
