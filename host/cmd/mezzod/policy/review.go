@@ -8,7 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer/policytools"
 	"github.com/mezzo-cluster/mezzo/host/internal/policydiff"
-	"github.com/mezzo-cluster/mezzo/host/internal/policystore"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/policystore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	contract "github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )

@@ -19,24 +19,43 @@ var ErrNoPush = errors.New("no policies have been pushed to this cluster; `mezzo
 // Load reads the active policies and their history. If somebody pushes during the call, the returned State is stale,
 // and a write that is based on it fails with a conflict.
 func Load(ctx context.Context, c replica.Client, a Authorizer) (State, error) {
-	s := State{Authorizer: a, versions: map[document.Key]uint64{}}
 	all, err := c.List(ctx)
 	if err != nil {
-		return s, err
+		return State{}, err
 	}
-	for _, d := range all {
-		s.versions[d.Key] = d.Version
+	documents := document.Set{}
+	for _, listed := range all {
+		d := document.Document{Version: listed.Version}
+		if slices.Contains([]document.Key{a.Key(), a.historyKey(), a.followingKey()}, listed.Key) {
+			read, err := c.Get(ctx, listed.Key)
+			if err != nil {
+				return State{}, err
+			}
+			d.Data = read.Data
+		}
+		documents[listed.Key] = d
 	}
-	if s.Files, err = readFiles(ctx, c, a.Key()); err != nil {
-		return s, err
+	return Decode(a, documents)
+}
+
+// Decode returns the state that an authorizer's documents describe.
+func Decode(a Authorizer, documents document.Set) (s State, err error) {
+	s = State{Authorizer: a, versions: map[document.Key]uint64{}}
+	for key, d := range documents {
+		s.versions[key] = d.Version
 	}
-	index, err := c.Get(ctx, a.historyKey())
-	if err != nil || index.Version == 0 {
-		return s, err
+	if d := documents[a.Key()]; d.Version > 0 {
+		if s.Files, err = policyset.Decode(d.Data); err != nil {
+			return s, err
+		}
 	}
 	var h history
-	if err := json.Unmarshal(index.Data, &h); err != nil {
-		return s, fmt.Errorf("decode document %s: %w", index.Key, err)
+	for key, value := range map[document.Key]any{a.historyKey(): &h, a.followingKey(): &s.Following} {
+		if d := documents[key]; d.Version > 0 {
+			if err := json.Unmarshal(d.Data, value); err != nil {
+				return s, fmt.Errorf("decode document %s: %w", key, err)
+			}
+		}
 	}
 	s.History = h.Pushes
 	return s, nil

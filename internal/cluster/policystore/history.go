@@ -1,5 +1,5 @@
-// Package policystore keeps an authorizer's policies and their history in shared documents. Only commands use it: the daemons don't
-// interpret these documents.
+// Package policystore keeps an authorizer's policies and their history in shared documents, and has the rules by which the shipped
+// policies follow the release. Commands and authorizer-opa use it: the daemons don't interpret these documents.
 //
 // It imports the SDK, the shipped policies, policyset and replica.
 package policystore
@@ -29,6 +29,10 @@ func (a Authorizer) historyKey() document.Key {
 	return document.Key{Owner: string(a), Name: "history/index"}
 }
 
+func (a Authorizer) followingKey() document.Key {
+	return document.Key{Owner: string(a), Name: "history/releases"}
+}
+
 func (a Authorizer) filesKey(p Push) document.Key {
 	return document.Key{Owner: string(a), Name: fmt.Sprintf("history/%d", p.Number)}
 }
@@ -55,6 +59,8 @@ type State struct {
 	Files policyset.Set
 	// History has the latest pushes, newest first.
 	History []Push
+	// Following is nil unless the shipped files among the policies follow the release.
+	Following *Following
 
 	// versions maps each existing document to its version, so that a write can detect a conflict.
 	versions map[document.Key]uint64

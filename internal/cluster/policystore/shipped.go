@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/configs"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -32,11 +33,13 @@ func Shipped() (policyset.Set, error) {
 	return files, nil
 }
 
-// Initial returns the changes that give a new cluster the shipped policies, and a history that begins with them.
+// Initial returns the changes that give a new cluster the shipped policies, which follow the release, and a history that begins with them.
 func Initial(a Authorizer, by string, at time.Time) ([]document.Change, error) {
 	files, err := Shipped()
 	if err != nil {
 		return nil, err
 	}
-	return State{Authorizer: a}.Changes(files, Push{By: by, At: at, Message: "the shipped policies"})
+	s, release := State{Authorizer: a}, ReleaseOf(version.Source, files)
+	changes, err := s.Changes(files, Push{By: by, At: at, Message: "the shipped policies"})
+	return append(changes, s.Follow(Following{Releases: []Release{release}, Updated: release.Version})), err
 }
