@@ -58,16 +58,11 @@ func CompatibleAdditive(saved []byte, present *mesos.AgentInfo) error {
 	if err != nil {
 		return fmt.Errorf("read the agent's resources: %w", err)
 	}
-	if err := checkHostname(old, present); err != nil {
+	if err := checkIdentity(old, present); err != nil {
 		return err
 	}
-	switch {
-	case old.GetPort() != present.GetPort():
-		return fmt.Errorf("the port was %d and must not change to %d", old.GetPort(), present.GetPort())
-	case !has.Contains(had):
+	if !has.Contains(had) {
 		return fmt.Errorf("resources must not shrink: they were %s, and are now %s", had, has)
-	case old.GetDomain() != nil && !proto.Equal(old.GetDomain(), present.GetDomain()):
-		return errors.New("the domain must not change")
 	}
 	for _, a := range old.GetAttributes() {
 		if !slices.ContainsFunc(present.GetAttributes(), func(b *mesos.Attribute) bool { return proto.Equal(a, b) }) {
@@ -75,4 +70,25 @@ func CompatibleAdditive(saved []byte, present *mesos.AgentInfo) error {
 		}
 	}
 	return nil
+}
+
+// CompatibleAny is like CompatibleAdditive, but allows any resources and attributes. If tasks use more than the agent has
+// now, they continue, as they do when a GPU fails.
+func CompatibleAny(saved []byte, present *mesos.AgentInfo) error {
+	old, err := decode[mesos.AgentInfo]("agent", "", saved)
+	if err != nil {
+		return err
+	}
+	return checkIdentity(old, present)
+}
+
+// checkIdentity returns an error if the agent's host name, port or domain has changed. It may get a domain if it had none.
+func checkIdentity(old, present *mesos.AgentInfo) error {
+	switch {
+	case old.GetPort() != present.GetPort():
+		return fmt.Errorf("the port was %d and must not change to %d", old.GetPort(), present.GetPort())
+	case old.GetDomain() != nil && !proto.Equal(old.GetDomain(), present.GetDomain()):
+		return errors.New("the domain must not change")
+	}
+	return checkHostname(old, present)
 }

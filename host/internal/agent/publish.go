@@ -156,6 +156,7 @@ func (a *Agent) publish() {
 	s.GCDelay = v.maxAge
 	s.AgentID, s.Info, s.Epoch, s.Used = a.agentID, a.info, a.epoch, a.used
 	s.Total, s.Providers, s.ProviderBacklog = a.total, a.providers.subscribed, len(a.providers.events)
+	s.Reserved = a.reserved
 	s.Master, s.Registered = a.link.master, a.link.registered
 	s.WithoutMaster, s.Drain = a.withoutMaster, a.drain
 	s.Lacking, s.RefusalCause = a.unfit.Reason, a.unfit.Cause

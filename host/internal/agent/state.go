@@ -31,6 +31,8 @@ type State struct {
 	// Total is what the agent has now. Used is what its tasks hold, without their roles. It's more than Total if some
 	// of the resources have failed.
 	Total, Used resource.Resources
+	// Reserved are the dynamic reservations and persistent volumes, including those that don't fit into Total.
+	Reserved resource.Resources
 	// Providers are the subscribed resource providers, by ID. ProviderBacklog is how many of their events wait.
 	Providers       map[string]Provider
 	ProviderBacklog int

@@ -65,7 +65,7 @@ func (a *Agent) ownFields() []field {
 		duration("recovery_timeout", &a.RecoveryTimeout),
 		duration("launch_timeout", &a.LaunchTimeout).positive(&a.LaunchTimeout),
 		boolean("strict", &a.Strict),
-		oneOf("reconfiguration_policy", &a.ReconfigurationPolicy, "equal", "additive"),
+		oneOf("reconfiguration_policy", &a.ReconfigurationPolicy, "equal", "additive", "any"),
 		boolean("switch_user", &a.SwitchUser),
 		boolean("docker_volume_chown", &a.DockerVolumeChown),
 		count("volume_gid", &a.VolumeGID, 0),

@@ -267,8 +267,8 @@ type Agent struct {
 	LaunchTimeout time.Duration
 	// Strict makes the agent refuse to start if it can't read part of its saved state.
 	Strict bool
-	// ReconfigurationPolicy says whether an agent can restart with more resources and attributes ("additive"), or must
-	// keep the same ones ("equal").
+	// ReconfigurationPolicy says whether an agent can restart with other resources and attributes ("any"), only with
+	// more ("additive"), or must keep those that it first registered with ("equal").
 	ReconfigurationPolicy string
 	// DockerVolumeChown makes the task's user the owner of each writable volume, but not of the files in it.
 	DockerVolumeChown bool

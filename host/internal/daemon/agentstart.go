@@ -15,8 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer/launcher"
@@ -40,7 +38,6 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
-	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
 // recover recovers the containers of the previous agent and creates the state machine.
@@ -256,14 +253,6 @@ var agentCapabilities = []mesos.AgentInfo_Capability_Type{
 }
 
 func (a *agentDaemon) agentInfo() (_ *mesos.AgentInfo, ip string, err error) {
-	name, err := inventory.Hostname(a.conf.Hostname)
-	if err != nil {
-		return nil, "", err
-	}
-	attributes, err := a.inventory.Attributes()
-	if err != nil {
-		return nil, "", fmt.Errorf("attributes: %w", err)
-	}
 	host, portText, err := net.SplitHostPort(a.advertised)
 	if err != nil {
 		return nil, "", fmt.Errorf("parse advertised address %q: %w", a.advertised, err)
@@ -272,10 +261,8 @@ func (a *agentDaemon) agentInfo() (_ *mesos.AgentInfo, ip string, err error) {
 	if err != nil {
 		return nil, "", fmt.Errorf("parse advertised address %q: %w", a.advertised, err)
 	}
-	return &mesos.AgentInfo{
-		Hostname: &name, Port: proto.Int32(int32(port)), Attributes: wire.AttributesToMesos(attributes), Checkpoint: proto.Bool(true),
-		Domain: config.Domain(a.conf.Region, a.conf.Zone),
-	}, host, nil
+	info, err := a.inventory.Describe(int32(port))
+	return info, host, err
 }
 
 // drive starts the event loop and the connection to the master.
@@ -333,6 +320,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	go a.inventory.WatchDisk(ctx, a.dropCache)
 	go a.launched.Collect(ctx)
 	a.inventory.WatchContributions(ctx)
+	go a.inventory.Publish(ctx, a.loop.State)
 	for _, p := range a.plugins.Of(kind.Oversubscription) {
 		go inventory.Oversubscribe(ctx, p, a.loop, a.containers, a.Log)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
@@ -36,6 +37,7 @@ func Validate(ctx context.Context, s *config.Settings) (warnings []string, check
 	}
 	if s.Agent != nil {
 		check(tlsconfig.OfAgent(s.Agent))
+		errs = append(errs, inventory.Check(s))
 		if s.Agent.TLS.Joined() {
 			errs = append(errs, transport.Joiner(s.Agent, nil).Check())
 		}

@@ -131,6 +131,15 @@ func Open(workDir string) (*Store, error) {
 	return s, nil
 }
 
+// InUse reports whether an agent has the store of a work directory open. That agent may run in this process.
+func InUse(workDir string) bool {
+	db, err := bbolt.Open(filepath.Join(workDir, fileName), 0, &bbolt.Options{ReadOnly: true, Timeout: time.Nanosecond})
+	if err == nil {
+		_ = db.Close() // nothing was written
+	}
+	return errors.Is(err, berrors.ErrTimeout)
+}
+
 // holder returns the pid of the process that uses the work directory, as part of a message. It's empty if the pid is
 // unknown.
 func holder(workDir string) string {

@@ -71,10 +71,31 @@ func (v *Inventory) Attributes() ([]resource.Attribute, error) {
 	return withDefaults(all, systemAttributes()), err
 }
 
+// Describe returns the agent's description, without its ID, its resources and the ContributedAttributes.
+func (v *Inventory) Describe(port int32) (*mesos.AgentInfo, error) {
+	name, err := Hostname(v.Conf.Hostname)
+	if err != nil {
+		return nil, err
+	}
+	attributes, err := v.Attributes()
+	if err != nil {
+		return nil, fmt.Errorf("attributes: %w", err)
+	}
+	return &mesos.AgentInfo{
+		Hostname: &name, Port: &port, Attributes: wire.AttributesToMesos(attributes), Checkpoint: new(true),
+		Domain: config.Domain(v.Conf.Region, v.Conf.Zone),
+	}, nil
+}
+
 // Compatible returns an error if the agent has changed too much to keep its saved ID. Detected resources, such as the
 // machine's memory, may change. For resources that an isolator provides, the only allowed change is that some have failed.
 func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) error {
-	saved := v.Store.Agent()
+	return v.compatible(v.Store.Agent(), info, total)
+}
+
+// compatible compares with the description that the agent first registered with. That one is never updated, so an agent
+// can always go back to a configuration that it has run with, also to one with a stricter policy.
+func (v *Inventory) compatible(saved durable.Agent, info *mesos.AgentInfo, total resource.Resources) error {
 	if saved.ID == "" {
 		return nil
 	}
@@ -92,13 +113,20 @@ func (v *Inventory) Compatible(info *mesos.AgentInfo, total resource.Resources) 
 	}
 	present.Attributes = ignoringSystem(old.GetAttributes(), present.GetAttributes())
 	check := agent.Compatible
-	if v.Conf.ReconfigurationPolicy == "additive" {
+	switch v.Conf.ReconfigurationPolicy {
+	case "additive":
 		check = agent.CompatibleAdditive
+	case "any":
+		check = agent.CompatibleAny
 	}
-	if err := check(saved.Info, present); err != nil {
-		return fmt.Errorf("agent %s can't register again with this configuration (reconfiguration_policy = %q): %w\n"+
-			"To change it anyway, start the agent with the old configuration and send it SIGUSR1. It then ends its tasks and gives up "+
-			"its ID, but keeps its reservations and volumes", saved.ID, v.Conf.ReconfigurationPolicy, err)
+	if err = check(saved.Info, present); err == nil {
+		return nil
 	}
-	return nil
+	advice := `To change it and keep the agent's tasks, set reconfiguration_policy = "any" in the agent block`
+	if agent.CompatibleAny(saved.Info, present) != nil {
+		advice = "To change it anyway, start the agent with the old configuration and send it SIGUSR1. It then ends its tasks and gives up " +
+			"its ID, but keeps its reservations and volumes"
+	}
+	return fmt.Errorf("agent %s can't register again with this configuration (reconfiguration_policy = %q): %w\n%s",
+		saved.ID, v.Conf.ReconfigurationPolicy, err, advice)
 }

@@ -96,17 +96,21 @@ func (v *Inventory) judge(i *agentIsolator, now pluginisolator.Facts) error {
 
 // SaveIsolators saves the isolators' facts.
 func (v *Inventory) SaveIsolators() error {
+	text, err := json.Marshal(v.isolatorFacts())
+	if err != nil {
+		return err
+	}
+	return v.Store.SaveIsolators(text)
+}
+
+func (v *Inventory) isolatorFacts() map[string]savedFacts {
 	all := map[string]savedFacts{}
 	for _, i := range v.isolators {
 		if i.known {
 			all[i.name] = savedFacts{contribution: i.contribution, Launches: i.launches, Attributes: i.attributes}
 		}
 	}
-	text, err := json.Marshal(all)
-	if err != nil {
-		return err
-	}
-	return v.Store.SaveIsolators(text)
+	return all
 }
 
 // Isolators returns the isolators for the containerizer.
