@@ -38,6 +38,9 @@ func Home(volume, root, passwd int, a Account, u User) error {
 	}
 	f := newFiller(u)
 	f.isHome = true
+	if err := unlessRefused(f.ownHome(volume)); err != nil {
+		return err
+	}
 	for _, path := range []string{a.Home, former, "/etc/skel"} {
 		folder, err := workdir.Open(root, path, unix.RESOLVE_IN_ROOT)
 		if err != nil {
@@ -50,6 +53,19 @@ func Home(volume, root, passwd int, a Account, u User) error {
 		}
 	}
 	return f.fillEmpty(volume, -1)
+}
+
+// ownHome gives the account a home that is open to all, or that belongs to the user of an earlier image. ssh distrusts such a home.
+func (f *filler) ownHome(volume int) error {
+	var s unix.Stat_t
+	if err := unix.Fstat(volume, &s); err != nil || !f.trusted || s.Mode&unix.S_ISVTX == 0 && f.mayWrite(s.Uid, s.Gid, s.Mode) {
+		return err
+	}
+	path := "/proc/thread-self/fd/" + strconv.Itoa(volume)
+	if err := os.Chown(path, f.uid, f.gid); err != nil {
+		return err
+	}
+	return os.Chmod(path, os.FileMode(s.Mode&0o755))
 }
 
 // register changes or adds the account's entry, and returns its former home. A mounted copy of the file would make useradd fail.

@@ -22,6 +22,7 @@ start notebook
 host=$(alice mezzo workspace ssh-config | sed 's/.*: ssh //')
 says '^jovyan:x:1000:100::/home/alice:/bin/bash$' there 'cat /etc/passwd'
 says '^\.bashrc \.config \.mezzo-home \.profile$' there 'echo $(ls -A | grep -v lost+found)'
+says '^755 jovyan$' there 'stat -c "%a %U" .'
 says '^example$' there 'ls /home/jovyan/work'
 says "^jovyan: it's in /opt$" there 'echo "$(id -un): $SPARK"'
 says "^/home/alice: it's in /opt$" alice mezzo workspace start <<<'echo "$PWD: $SPARK"'
@@ -51,6 +52,7 @@ alice mezzo workspace delete --yes
 
 echo == root, with programs in its home, and an entrypoint that is a program
 says "without its image's entrypoint: git has ended" start rust
+says '^755 root$' there 'stat -c "%a %U" .'
 says '^cargo runs from /root/.cargo/bin/cargo$' there cargo
 there 'test -x .cargo/bin/cargo && mv /etc/passwd /etc/passwd- && mv /etc/passwd- /etc/passwd' # as useradd does
 use_git
@@ -78,3 +80,4 @@ there 'echo notes >kept; rm -f .mezzo-home'
 alice mezzo workspace stop
 start notebook
 says '^kept notes$' there 'echo $(ls -A | grep -v lost+found) $(cat kept)'
+says '^755 jovyan$' there 'stat -c "%a %U" .'
