@@ -172,6 +172,8 @@ func summary(s api.Status) (text string) {
 		text = fmt.Sprintf("ready for: mezzo job dispatch %s %s", s.Name, job.Usage(s.Parameters))
 	case s.Undone != 0 && s.Undone == s.LastRun().Number && !s.LastRun().Phase.Active():
 		text = fmt.Sprintf("not run again after the rollback (run %d %s)", s.Undone, s.LastRun().Phase)
+	case s.Reason == job.SecretChanged && s.LastRun().Phase == job.Succeeded && s.LastRun().Version != s.Number && s.NextRun.IsZero():
+		text = fmt.Sprintf("not run again for the changed secret (%s); to run it: mezzo job restart %s", runSummary(s), s.Name)
 	case s.Type == job.Batch:
 		text = runSummary(s)
 	case d.Phase == job.Succeeded && s.Wanted == 0 && len(s.Outcomes) > 0:

@@ -3,10 +3,22 @@ package core
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/cache"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
+
+// checkSecretNames returns an error if a new secret of the team is named like a one-off job's own.
+func (c *Core) checkSecretNames(s job.Submission) error {
+	for name, value := range s.Secrets {
+		owner, _, found := strings.Cut(name, ":")
+		if e := c.cache.Jobs[owner]; found && e != nil && e.Spec().OneOff && len(value) > 0 && c.cache.Secrets[name] == nil {
+			return fmt.Errorf("%w: the secret %.100q belongs to the one-off job %s, and can't be changed", job.ErrConflict, name, owner)
+		}
+	}
+	return nil
+}
 
 // checkLooseSecrets returns an error if a submission would remove a secret that a route or a backup's repository
 // needs. These secrets are "loose": they aren't part of a version, because changing them doesn't restart the

@@ -118,7 +118,7 @@ func (c *Core) purgeNote(names []string) string {
 
 // prepare checks a submission, and returns the versions that it results in.
 func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
-	if err := c.checkPreviews(s.Jobs); err != nil {
+	if err := cmp.Or(c.checkPreviews(s.Jobs), c.checkSecretNames(s)); err != nil {
 		return nil, err
 	}
 	secrets, specs := job.Merge(c.cache.Secrets, s.Secrets), slices.Clone(s.Jobs)
@@ -163,7 +163,7 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 			v.Owner = cmp.Or(spec.Person, stored.Owner())
 		}
 		if n >= len(s.Jobs) {
-			v.Reason, v.Owner = "a secret has changed", c.cache.Jobs[spec.Name].Owner()
+			v.Reason, v.Owner = job.SecretChanged, c.cache.Jobs[spec.Name].Owner()
 		}
 		versions = append(versions, v)
 	}
@@ -176,8 +176,9 @@ func (c *Core) prepare(s job.Submission) (versions []*job.Version, err error) {
 		checkStored("secrets", secrets), checkStored("notes", job.Merge(c.cache.Notes, s.Notes)))
 }
 
+// uses reports whether a job needs a new version for some changed secrets. A one-off job has no next run that could get them.
 func uses(e *cache.Entry, secrets map[string][]byte) bool {
-	return slices.ContainsFunc(e.Spec().Task.AllSecrets(), func(s job.Secret) bool {
+	return !e.Spec().OneOff && slices.ContainsFunc(e.Spec().Task.AllSecrets(), func(s job.Secret) bool {
 		_, found := secrets[s.Name]
 		return found && !s.Plugin
 	})

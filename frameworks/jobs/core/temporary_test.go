@@ -136,6 +136,24 @@ func TestOwnSecretsStayWithTheirJob(t *testing.T) {
 	}
 }
 
+func TestOwnSecretsAndTheTeams(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	set := func(name string) error {
+		_, err := w.Submit(job.Submission{Secrets: map[string][]byte{name: []byte(name + fmt.Sprint(len(w.tasks)))}})
+		return err
+	}
+	w.must(errors.Join(set("db"), set("once:old")))
+	s := w.parse(`job "once" { type = "batch"; task { command = "x"; secret "once:A" { env = "A" }; secret "db" { env = "B" } } }`)
+	s.Jobs[0].OneOff, s.OwnSecrets = true, map[string][]byte{"once:A": []byte("mine")}
+	w.done(w.Submit(s))
+	w.pass(1)
+	if err := set("once:A"); !errors.Is(err, job.ErrConflict) {
+		t.Errorf("setting the job's own secret: got %v", err)
+	}
+	w.must(errors.Join(set("db"), set("once:old"), set("other:A")))
+}
+
 func TestLeasedJobEndsOnlyWithoutItsClient(t *testing.T) {
 	t.Parallel()
 	for _, renewals := range []int{0, 3} {

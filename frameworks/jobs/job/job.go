@@ -316,6 +316,9 @@ const (
 	Sidecars Condition = 1 << 15
 )
 
+// SecretChanged is the Reason of a version that has only new values of secrets.
+const SecretChanged = "a secret has changed"
+
 // Submission changes several jobs: all of them, or none.
 type Submission struct {
 	Jobs []Spec `json:"jobs,omitempty"`
