@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -119,6 +120,8 @@ func (r *taskRun) runMPI(ctx context.Context, f *runFlags, job mpi.Job) error {
 		return err
 	}
 	switch status, err := launch(ctx, ctx); {
+	case errors.Is(context.Cause(ctx), syscall.EPIPE):
+		return ExitError(exitNotRead)
 	case ctx.Err() != nil:
 		r.say("interrupted")
 		return ExitError(exitInterrupted)

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 	"uuid"
@@ -18,6 +17,7 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/nss"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 const runHelp = `Runs a command as a task, prints its output, and exits with its exit code. Ctrl-C kills the task. The task
@@ -45,8 +45,9 @@ attributes, it fails unless you pass --wait.
 If you may not start a framework, as most members of a team, the task is a batch job of your team that runs once. So
 it is with --upload, --team, or a part of a GPU. A job can't have --role.
 
-Exit codes: the command's own; 128 plus the signal number if a signal ended it; 130 after Ctrl-C; 125 if the task didn't
-run, or ended for another reason, such as running out of memory.`
+Exit codes: the command's own; 128 plus the signal number if a signal ended it; 1 if the program is missing or
+isn't executable; 130 after Ctrl-C; 141 if the output is closed; 125 if the task didn't run, or ended for another reason,
+such as running out of memory.`
 
 const runExample = `  mezzo run -- 'echo hello from $(hostname)'
   mezzo run --cpus 2 --mem 512 --env N=3 -- 'for i in $(seq $N); do date; sleep 1; done'
@@ -314,16 +315,17 @@ func (f *runFlags) addSecrets(t *mesos.TaskInfo) error {
 		if err != nil {
 			return err
 		}
-		value, err := os.ReadFile(file)
+		value, err := textfile.Read(file)
 		if err != nil {
 			return fmt.Errorf("--secret: %w", err)
 		}
+		value = bytes.TrimSuffix(bytes.TrimSuffix(value, []byte("\n")), []byte("\r"))
 		if t.Command.Environment == nil {
 			t.Command.Environment = &mesos.Environment{}
 		}
 		t.Command.Environment.Variables = append(t.Command.Environment.Variables, &mesos.Environment_Variable{
 			Name: &name, Type: mesos.Environment_Variable_SECRET.Enum(),
-			Secret: &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: bytes.TrimSuffix(value, []byte("\n"))}},
+			Secret: &mesos.Secret{Type: mesos.Secret_VALUE.Enum(), Value: &mesos.Secret_Value{Data: value}},
 		})
 	}
 	return nil

@@ -92,6 +92,9 @@ func (r *taskRun) supervise(ctx context.Context, launch launcher) error {
 	}
 	go func() { cancel(r.limitOutput(ctx, rest)) }()
 	r.copying.Wait()
+	if errors.Is(err, client.ErrKilled) && errors.Is(context.Cause(ctx), syscall.EPIPE) {
+		return ExitError(exitNotRead)
+	}
 	return r.conclude(status, err)
 }
 
@@ -143,7 +146,7 @@ type stopIfUnread struct {
 func (s stopIfUnread) Write(data []byte) (int, error) {
 	n, err := s.to.Write(data)
 	if errors.Is(err, syscall.EPIPE) {
-		s.stop(nil)
+		s.stop(syscall.EPIPE)
 	}
 	return n, err
 }

@@ -30,6 +30,7 @@ func TestRun(t *testing.T) {
 	}{
 		{[]string{"--", "echo to stdout; echo to stderr >&2"}, 0, "to stdout\n", "to stderr\n"},
 		{[]string{"--", "exit 7"}, 7, "", ""},
+		{[]string{"--", "nosuch", "arg"}, 1, "", "nosuch"},
 		{[]string{"--", "kill -TERM $$"}, 143, "", ""},
 		{[]string{"--env", "N=a b", "--cpus", "0.2", "--mem", "64", "--", "echo $N"}, 0, "a b\n", ""},
 		{[]string{"--", "/bin/echo", "two  words", "$N"}, 0, "two  words $N\n", ""},
@@ -122,7 +123,7 @@ func TestRunNotRead(t *testing.T) {
 	cmd, out := runUntil(c, t, "more", "while :; do echo more; sleep 0.1; done")
 	out.Close()
 	_ = cmd.Wait()
-	if status := cmd.ProcessState.ExitCode(); status != 130 {
+	if status := cmd.ProcessState.ExitCode(); status != 141 {
 		t.Errorf("the exit status is %d", status)
 	}
 	if r := c.Mezzo("ps"); r.Status != 0 || !strings.Contains(r.Stdout, "No tasks are running") {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -22,8 +23,15 @@ import (
 
 // command returns a command of alice.
 func (s governedSite) command(args ...string) *exec.Cmd {
-	child := exec.CommandContext(s.T.Context(), filepath.Join(cluster.Suite.Bin, "mezzo"), args...)
-	child.Env = append(cluster.Environment(), "MEZZO_MASTER="+s.Address, "TERM=vt100",
+	program, err := os.ReadFile(filepath.Join(cluster.Suite.Bin, "mezzo"))
+	must(s.T, err)
+	alone := filepath.Join(s.T.TempDir(), "mezzo") // a member has no other program of Mezzo
+	syscall.ForkLock.RLock()                       // a child that inherits the open file would make it busy
+	err = os.WriteFile(alone, program, 0o700)
+	syscall.ForkLock.RUnlock()
+	must(s.T, err)
+	child := exec.CommandContext(s.T.Context(), alone, args...)
+	child.Env = append(cluster.Environment(), "PATH=/nowhere", "MEZZO_MASTER="+s.Address, "TERM=vt100",
 		"MEZZO_PRINCIPAL=alice", "MEZZO_SECRET_FILE="+cluster.Write(s.T, s.T.TempDir(), "login", "alice-secret"))
 	return child
 }
@@ -93,7 +101,7 @@ func TestRunAsAJobEndsWithItsCommand(t *testing.T) {
 	must(t, second.Process.Signal(syscall.SIGHUP))
 	must(t, pipe.Close())
 	for n, child := range []*exec.Cmd{first, second, third} {
-		if _ = child.Wait(); child.ProcessState.ExitCode() != 130 {
+		if _ = child.Wait(); child.ProcessState.ExitCode() != []int{130, 130, 141}[n] {
 			t.Errorf("command %d ended with %s", n, child.ProcessState)
 		}
 	}
@@ -148,6 +156,9 @@ func TestMembersSecretsStayInTheirRun(t *testing.T) {
 	s := startGovernedSite(t)
 	file := cluster.Write(t, t.TempDir(), "secret", "hunter2\n")
 	says(t, s.as("alice", "run", "--secret", "A="+file, "--secret", "B=/dev/null", "--", `echo "$A,${B-unset}."`), 0, "hunter2,.")
+	for _, text := range []string{"\ufeffpw\r\n", "\xff\xfep\x00w\x00\r\x00\n\x00"} { // as Windows saves it
+		says(t, s.as("alice", "run", "--secret", "A="+cluster.Write(t, t.TempDir(), "secret", text), "--", `echo "<$A>"`), 0, "<pw>")
+	}
 	s.awaitNoJobs()
 
 	term := cluster.InTerminal(t, s.command("run", "--secret", "A="+file, "--", "echo started; sleep 1000"))
@@ -165,6 +176,33 @@ func TestMembersSecretsStayInTheirRun(t *testing.T) {
 	term.Type("\x03")
 	term.Exits(130)
 	s.awaitNoJobs()
+}
+
+func TestChangedSecretSaysThatNothingRan(t *testing.T) {
+	t.Parallel()
+	s := startGovernedSite(t)
+	file := cluster.Write(t, t.TempDir(), "job.hcl", `job "report" {
+		type = "batch"
+		task {
+			command = "true"
+			secret "db" { env = "DB" }
+		}
+	}`)
+	set := func(value string) string {
+		child := s.command("job", "secret", "set", "db")
+		child.Stdin = strings.NewReader(value)
+		out, err := child.Output()
+		must(t, err)
+		return string(out)
+	}
+	set("old")
+	says(t, s.as("alice", "job", "run", file), 0, "report: run 1 succeeded")
+	const want = "report: not run again for the changed secret (run 1 succeeded); to run it: mezzo job restart report"
+	if out := set("new"); !strings.Contains(out, want) {
+		t.Errorf("setting the secret printed %q", out)
+	}
+	says(t, s.as("alice", "job", "run", file), 0, want)
+	says(t, s.as("alice", "job", "restart", "report"), 0, "report: run 2 succeeded")
 }
 
 func TestPoliciesSeeImageVolumes(t *testing.T) {
