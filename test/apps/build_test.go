@@ -26,9 +26,10 @@ import (
 // builderPrelude makes m9 a developer's machine outside the cluster. It has Debian's Buildah and Podman.
 const builderPrelude = `
 power_on 9
+only_mezzo
 builders=$cache/buildah/usr
 laptop() {
-	on 9 env PATH=/mnt/bin:$builders/bin:$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$PATH \
+	on 9 env PATH=$builders/bin:$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$member_path \
 		LD_LIBRARY_PATH=$(echo $builders/lib/*-linux-*) \
 		MEZZO_BUILDER=${builder-buildah} BUILDAH_ISOLATION=chroot STORAGE_DRIVER=overlay DOCKER_HOST=unix:///run/docker.sock "$@"
 }

@@ -39,7 +39,8 @@ for who in alice bob; do
 	on ${laptop[$who]} ip route add prohibit 10.7.0.2
 	on ${laptop[$who]} mount --bind /var/lib/home ~root # ssh ignores $HOME
 done
-alice() { on 8 timeout 120 "$@"; }
+only_mezzo
+alice() { on 8 timeout 120 env PATH=$member_path "$@"; }
 bob() { on 9 timeout 120 "$@"; }
 bob mkdir "$programs"
 bob cp /mnt/bin/mezzo "$programs"

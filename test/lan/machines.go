@@ -123,6 +123,12 @@ own_user() {
 	as $1-dev job stop --purge who >/dev/null
 }
 
+# only_mezzo makes the folder of a member's laptop, which has no other program of Mezzo, and sets member_path to a PATH with it.
+only_mezzo() {
+	install -D "$(command -v mezzo)" laptop-bin/mezzo
+	member_path=$PWD/laptop-bin:/mnt/tmp/laptop-bin:/usr/sbin:/usr/bin:/sbin:/bin # the same folder, outside and inside the machines
+}
+
 # as USER ARGUMENTS runs mezzo as admin or as a team's member.
 as() { MEZZO_MASTER=10.7.0.1:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=$1 MEZZO_SECRET_FILE=$1 mezzo "${@:2}"; }
 `

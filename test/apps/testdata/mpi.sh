@@ -1,6 +1,7 @@
 cluster 2
 teams shop
-mpirun() { as shop-dev mpirun --cpus 0.1 --mem 64 --timeout 2m -e OMPI_MCA_mpi_yield_when_idle=1 "$@"; }
+only_mezzo
+mpirun() { PATH=$member_path as shop-dev mpirun --cpus 0.1 --mem 64 --timeout 2m -e OMPI_MCA_mpi_yield_when_idle=1 "$@"; }
 no_jobs() { eventually '[ "$(as shop-dev job status -o json)" = "[]" ]'; }
 
 # The guide, on the team's own network.
