@@ -12,13 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/hcl/v2"
-	"github.com/hashicorp/hcl/v2/gohcl"
-	"github.com/hashicorp/hcl/v2/hclsimple"
-
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/version"
@@ -124,45 +119,6 @@ type Team struct {
 }
 
 var teamName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
-
-// Load reads a configuration file, and normalizes it.
-func Load(path string) (*Config, error) {
-	c := &Config{}
-	if err := c.decode(path); err != nil {
-		return nil, err
-	}
-	if err := c.Normalize(); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return c, nil
-}
-
-// decode reads a file in HCL, which can have variables and locals, or in JSON.
-func (c *Config) decode(path string) error {
-	source, err := textfile.Read(path)
-	if err != nil {
-		return fmt.Errorf("read configuration: %w", err)
-	}
-	if strings.HasSuffix(strings.ToLower(path), ".json") {
-		return hclsimple.Decode(path, source, nil, c)
-	}
-	body, problems := hclfile.Parse(path, source)
-	if problems.HasErrors() {
-		return problems
-	}
-	scope, rest, problems := hclfile.Evaluate(body, hclfile.OfProcess(), hclfile.Options{Flag: "--var"})
-	if !problems.HasErrors() {
-		problems = gohcl.DecodeBody(rest, scope.Context, c)
-	}
-	if !problems.HasErrors() {
-		return nil
-	}
-	first := problems[0]
-	if first.Summary, first.Detail = hclfile.Explain(first); first.Subject == nil {
-		first.Subject = &hcl.Range{Filename: path}
-	}
-	return problems
-}
 
 // Normalize fills in the defaults, and checks the settings.
 func (c *Config) Normalize() error {

@@ -4,18 +4,15 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"path/filepath"
 	"reflect"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
-	"github.com/hashicorp/hcl/v2/json"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
 	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
-	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
 // Report describes a configuration for `mezzo config` and `mezzo doctor`, which read it as JSON.
@@ -44,9 +41,9 @@ func Inspect(path string) (r Report) {
 	if err != nil {
 		return Report{Invalid: err.Error()}
 	}
-	body, scope, problems := sourceOf(path)
-	if problems.HasErrors() {
-		return Report{Invalid: problems.Error()}
+	body, scope, err := sourceOf(path, nil)
+	if err != nil {
+		return Report{Invalid: err.Error()}
 	}
 	r.addSettings("", reflect.ValueOf(*c), body, scope)
 	for _, err := range c.loadFiles() {
@@ -56,21 +53,6 @@ func Inspect(path string) (r Report) {
 	}
 	c.warn(slog.New(warningsOf{slog.DiscardHandler, &r}))
 	return r
-}
-
-// sourceOf parses a configuration file without decoding it. The scope is nil for a JSON file.
-func sourceOf(path string) (hcl.Body, *hclfile.Scope, hcl.Diagnostics) {
-	source, _ := textfile.Read(path) // Load has already read the file successfully
-	if strings.EqualFold(filepath.Ext(path), ".json") {
-		file, problems := json.Parse(source, path)
-		return file.Body, nil, problems
-	}
-	body, problems := hclfile.Parse(path, source)
-	if problems.HasErrors() {
-		return nil, nil, problems
-	}
-	scope, rest, problems := hclfile.Evaluate(body, hclfile.OfProcess(), hclfile.Options{})
-	return rest, scope, problems
 }
 
 // warningsOf is a log handler that adds each log message to a report's warnings.

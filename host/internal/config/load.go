@@ -10,14 +10,24 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 )
 
 // Load reads a file, or all *.hcl files in a folder in the order of their names. Later files override earlier ones. Variables get
 // their values from [hclfile.OfProcess]. If a plugin block has no checksum, Load takes it from the lock file, see [Lock]. An invalid
 // configuration returns an *[hclfile.Error].
-func Load(path string) (*Settings, error) {
-	s, err := LoadUnlocked(path)
+//
+// A file from `mezzo cluster init` or `join` overrides the release's defaults and the revision of the cluster's file that its daemon runs.
+func Load(path string) (*Settings, error) { return load(path, nil) }
+
+// LoadAt is like Load, but with another revision of the cluster's file.
+func LoadAt(path string, revision clusterfile.Revision) (*Settings, error) {
+	return load(path, &revision)
+}
+
+func load(path string, at *clusterfile.Revision) (*Settings, error) {
+	s, err := loadUnlocked(path, at)
 	if err != nil {
 		return nil, err
 	}
@@ -28,18 +38,30 @@ func Load(path string) (*Settings, error) {
 }
 
 // LoadUnlocked is like Load, but ignores the lock file. Use it to write a new one.
-func LoadUnlocked(path string) (*Settings, error) {
+func LoadUnlocked(path string) (*Settings, error) { return loadUnlocked(path, nil) }
+
+func loadUnlocked(path string, at *clusterfile.Revision) (*Settings, error) {
 	files, err := filesAt(path)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{settings: &Settings{Files: files, Log: newLog()}, sources: map[string][]byte{}}
+	r := &reader{settings: &Settings{Files: files, Log: newLog()}, sources: map[string][]byte{}, inputs: hclfile.OfProcess()}
 	for _, file := range files {
-		source, err := readText(file)
+		source, err := hclfile.ReadText(file)
 		if err != nil {
 			return nil, fmt.Errorf("read configuration: %w", err)
 		}
-		r.read(file, source)
+		var stack *clusterfile.Stack
+		if file == path {
+			if stack, err = clusterfile.Load(file, source, at); err != nil {
+				return nil, err
+			}
+		}
+		if stack == nil {
+			r.read(file, source)
+		} else {
+			r.addLayers(stack)
+		}
 	}
 	r.finish()
 	if err := hclfile.NewError(r.diags, r.sources); err != nil {
@@ -75,6 +97,7 @@ func escapeGlob(path string) string {
 type reader struct {
 	settings *Settings
 	sources  map[string][]byte
+	inputs   hclfile.Inputs
 	diags    hcl.Diagnostics
 	// body has the valid blocks of all files. incomplete is set if a file has a syntax error.
 	body       hclsyntax.Body
@@ -95,6 +118,17 @@ func (r *reader) read(file string, source []byte) {
 		r.diags, r.incomplete = append(r.diags, diags...), true
 		return
 	}
+	r.add(file, body)
+}
+
+func (r *reader) addLayers(stack *clusterfile.Stack) {
+	r.sources, r.inputs = stack.Sources(), stack.Inputs
+	for _, l := range stack.Layers {
+		r.add(l.Name, l.Body)
+	}
+}
+
+func (r *reader) add(file string, body *hclsyntax.Body) {
 	content, diags := body.Content(fileSchema)
 	r.diags = append(r.diags, diags...)
 	valid, seen := map[hcl.Body]bool{}, map[string]int{}
@@ -119,7 +153,7 @@ func (r *reader) evaluate() {
 	}
 	s := r.settings
 	overrideAll(&r.body)
-	scope, _, diags := hclfile.Evaluate(&r.body, hclfile.OfProcess(), hclfile.Options{Functions: functions(filepath.Dir(s.Files[0])), Flag: "--var"})
+	scope, _, diags := hclfile.Evaluate(&r.body, r.inputs, hclfile.Options{Functions: hclfile.Functions(filepath.Dir(s.Files[0])), Flag: "--var"})
 	if r.diags = append(r.diags, diags...); diags.HasErrors() {
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
@@ -60,7 +61,7 @@ func merge(group hclsyntax.Blocks) hclsyntax.Blocks {
 		}
 		body.Blocks = slices.Concat(body.Blocks, b.Body.Blocks)
 		for name, a := range b.Body.Attributes {
-			if literal, ok := a.Expr.(*hclsyntax.LiteralValueExpr); ok && literal.Val.IsNull() && body.Attributes[name] != nil {
+			if clusterfile.IsNull(a) && body.Attributes[name] != nil {
 				delete(body.Attributes, name)
 			} else {
 				body.Attributes[name] = a

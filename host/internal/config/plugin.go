@@ -19,6 +19,8 @@ import (
 type Plugin struct {
 	Kind string // one of kind.Names
 	Name string
+	// Enabled can be false to switch off a plugin that an earlier file or the release's defaults have.
+	Enabled bool
 	// Binary is the program. By default, it's KIND-NAME in plugin_dir.
 	Binary string
 	// SHA256 is the program's checksum. By default, it comes from the lock file.
@@ -76,10 +78,11 @@ var (
 	variablePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 )
 
-func newPlugin() Plugin { return Plugin{TLS: "auto"} }
+func newPlugin() Plugin { return Plugin{Enabled: true, TLS: "auto"} }
 
 func (p *Plugin) fields() []field {
 	return append([]field{
+		boolean("enabled", &p.Enabled),
 		path("binary", &p.Binary),
 		text("sha256", &p.SHA256).and(p.checkSHA256),
 		text("user", &p.User),
@@ -148,9 +151,11 @@ func (r *reader) checkUnique(p Plugin, content *hcl.BodyContent) hcl.Diagnostics
 func (r *reader) plugin(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnostics {
 	p := newPlugin()
 	p.Kind, p.Name, p.at = block.Labels[0], block.Labels[1], block.DefRange
-	diags := r.checkLabels(p, block)
 	content, bad := decode(block.Body, eval, p.fields(), []hcl.BlockHeaderSchema{{Type: "config"}, {Type: "cgroup"}, {Type: "registry"}}...)
-	diags = append(diags, bad...)
+	if !p.Enabled {
+		return bad
+	}
+	diags := append(r.checkLabels(p, block), bad...)
 	diags = append(diags, r.checkUnique(p, content)...)
 	p.config = pluginConfig{at: block.DefRange, eval: eval, sources: r.sources, places: map[string]hcl.Range{}}
 	for name, attribute := range content.Attributes {

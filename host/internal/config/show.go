@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -48,7 +49,7 @@ func (e Effective) Text() string {
 // Origin describes where the value came from, such as a file and line.
 func (e Effective) Origin() string {
 	text := cmp.Or(e.File, e.Source)
-	if e.Line > 0 {
+	if e.Line > 0 && e.File != clusterfile.DefaultsName {
 		text += ":" + strconv.Itoa(e.Line)
 	}
 	for _, u := range e.Uses {
@@ -139,6 +140,19 @@ func (l *listing) fields(block string, body *hclsyntax.Body, fields []field) {
 			value = nil
 		}
 		l.add(block+"."+f.name, value, a)
+		if a != nil {
+			l.entries(block+"."+f.name, a)
+		}
+	}
+}
+
+// entries lists each attribute or resource by itself, if they're merged from layers.
+func (l *listing) entries(name string, a *hclsyntax.Attribute) {
+	if merged, ok := a.Expr.(*clusterfile.Merged); ok {
+		entries, _ := merged.Entries(l.scope.Context) // resources in JSON have none
+		for _, e := range entries {
+			l.add(name+"."+e.Key, e.Value, e.From)
+		}
 	}
 }
 

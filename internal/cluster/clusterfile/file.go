@@ -76,6 +76,11 @@ func (f *File) addGroup(b *hclsyntax.Block) hcl.Diagnostics {
 			{Type: "plugin", LabelNames: []string{"kind", "name"}},
 		},
 	})
+	for _, d := range []Daemon{Master, Agent, Scheduler} {
+		if blocks := content.Blocks.OfType(string(d)); len(blocks) > 1 {
+			problems = append(problems, mistake(blocks[1].DefRange, "Duplicate block", "A machines block has one %s block.", d)...)
+		}
+	}
 	for _, plugin := range content.Blocks.OfType("plugin") {
 		if _, known := kind.Find(plugin.Labels[0]); !known {
 			problems = append(problems, mistake(plugin.DefRange, "Unknown kind", "The kinds are %s.", strings.Join(kind.Names(), ", "))...)

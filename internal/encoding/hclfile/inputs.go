@@ -1,5 +1,5 @@
 // Package hclfile implements the HCL features that Mezzo's configurations and job files share: variables, locals,
-// quoting, and hints for common mistakes. It imports the HCL libraries and internal/encoding/display.
+// quoting, and hints for common mistakes. It imports the HCL libraries, sdk/textfile and internal/encoding/display.
 package hclfile
 
 import (

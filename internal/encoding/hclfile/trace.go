@@ -20,7 +20,17 @@ type Use struct {
 }
 
 // Trace returns the variables, locals and environment variables that an expression uses, directly or through locals.
-func (s *Scope) Trace(expr hcl.Expression) []Use { return s.trace(expr, nil) }
+func (s *Scope) Trace(expr hcl.Expression) []Use {
+	if merged, ok := expr.(interface{ Trace(*Scope) []Use }); ok { // it has parts from another scope
+		return merged.Trace(s)
+	}
+	return s.trace(expr, nil)
+}
+
+// Refers reports whether an expression uses root.name, such as var.rack.
+func Refers(expr hcl.Expression, root, name string) bool {
+	return slices.Contains(references(expr, root, map[string]bool{name: true}), name)
+}
 
 func (s *Scope) trace(expr hcl.Expression, uses []Use) []Use {
 	add := func(u Use) (isNew bool) {

@@ -1,4 +1,4 @@
-package config
+package hclfile
 
 import (
 	"fmt"
@@ -17,8 +17,8 @@ import (
 // maxFile is the maximum size of a configuration file, and of a file that the function `file` reads, in bytes.
 const maxFile = 1 << 20
 
-// functions returns the functions that a file in the folder can use.
-func functions(folder string) map[string]function.Function {
+// Functions returns the functions that a configuration in the folder can use.
+func Functions(folder string) map[string]function.Function {
 	all := standardFunctions()
 	all["env"], all["file"], all["abspath"] = envFunction(), fileFunction(folder), abspathFunction(folder)
 	return all
@@ -73,7 +73,7 @@ func fileFunction(folder string) function.Function {
 		Params: []function.Parameter{{Name: "path", Type: cty.String}},
 		Type:   function.StaticReturnType(cty.String),
 		Impl: func(args []cty.Value, _ cty.Type) (cty.Value, error) {
-			text, err := readText(inFolder(folder, args[0].AsString()))
+			text, err := ReadText(inFolder(folder, args[0].AsString()))
 			if err != nil {
 				return cty.NilVal, function.NewArgError(0, err)
 			}
@@ -105,8 +105,8 @@ func inFolder(folder, path string) string {
 	return filepath.Join(folder, path)
 }
 
-// readText reads a text file of up to maxFile bytes.
-func readText(path string) ([]byte, error) {
+// ReadText reads a text file of up to maxFile bytes.
+func ReadText(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,142 @@
+package clusterfile
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/hashicorp/hcl/v2/hclsyntax"
+	"github.com/zclconf/go-cty/cty"
+	"github.com/zclconf/go-cty/cty/convert"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+)
+
+// MergesByName reports whether the layers' values for a setting are merged, instead of replacing each other.
+func MergesByName(path string) bool { return path == "agent.attributes" || path == "agent.resources" }
+
+// Merged is the expression for an agent's attributes or resources in all layers. Its value is in Mesos's text format.
+type Merged struct {
+	hclsyntax.Expression
+	parts []hclsyntax.Attribute
+}
+
+// Entry is one attribute or resource.
+type Entry struct {
+	// Key is the name, which a role can follow, as in cpus(web). Value is empty in an entry that removes the name.
+	Key, Value string
+	// From is where a layer sets the entry.
+	From *hclsyntax.Attribute
+}
+
+func (e Entry) name() string {
+	name, _, _ := strings.Cut(e.Key, "(")
+	return name
+}
+
+func (s *Stack) mergeByName() {
+	parts := map[string][]hclsyntax.Attribute{}
+	s.walk(func(_ Layer, path string, _ *hclsyntax.Body, a *hclsyntax.Attribute) {
+		if IsNull(a) {
+			delete(parts, path)
+		} else if MergesByName(path) {
+			parts[path] = append(parts[path], *a)
+			a.Expr = &Merged{a.Expr, parts[path]}
+		}
+	})
+}
+
+// Entries returns the entries that no later layer replaces or removes.
+func (m *Merged) Entries(eval *hcl.EvalContext) (all []Entry, _ hcl.Diagnostics) {
+	for _, part := range m.parts {
+		value, problems := part.Expr.Value(eval)
+		if problems.HasErrors() {
+			return nil, problems
+		}
+		entries, err := Split(value)
+		if err != nil {
+			return nil, mistake(part.Expr.Range(), "Invalid value for "+part.Name, "%v.", err)
+		}
+		all = slices.DeleteFunc(all, func(earlier Entry) bool {
+			return slices.ContainsFunc(entries, func(e Entry) bool { return e.name() == earlier.name() })
+		})
+		for _, e := range entries {
+			if e.From = &part; e.Value != "" {
+				all = append(all, e)
+			}
+		}
+	}
+	return all, nil
+}
+
+// Value implements hcl.Expression.
+func (m *Merged) Value(eval *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
+	if value, problems := m.Expression.Value(eval); len(m.parts) == 1 && value.Type() == cty.String {
+		return value, problems // it may be JSON
+	}
+	entries, problems := m.Entries(eval)
+	return Join(entries), problems
+}
+
+// Trace returns what the layers' expressions use, for [hclfile.Scope.Trace].
+func (m *Merged) Trace(own *hclfile.Scope) (uses []hclfile.Use) {
+	for _, part := range m.parts {
+		uses = append(uses, own.Trace(part.Expr)...)
+	}
+	return uses
+}
+
+// Join returns entries in Mesos's text format.
+func Join(entries []Entry) cty.Value {
+	var texts []string
+	for _, e := range entries {
+		if e.Value != "" {
+			texts = append(texts, e.Key+":"+e.Value)
+		}
+	}
+	return cty.StringVal(strings.Join(texts, ";"))
+}
+
+// Split returns the entries of a map, or of a string in Mesos's text format. It leaves out values that are unknown.
+func Split(v cty.Value) (entries []Entry, _ error) {
+	if v.Type() == cty.String && !v.IsNull() {
+		return splitText(v.AsString())
+	}
+	v, err := convert.Convert(v, cty.Map(cty.String))
+	if err != nil || v.IsNull() {
+		return nil, errors.New(`write a map such as { name = "value" }, or text such as "name:value;other:2"`)
+	}
+	values := v.AsValueMap()
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		switch value := values[key]; {
+		case !value.IsKnown():
+		case value.IsNull():
+			entries = append(entries, Entry{Key: key})
+		case key == "" || strings.ContainsAny(key, ":;") || value.AsString() == "" || strings.Contains(value.AsString(), ";"):
+			return nil, fmt.Errorf(`%q is empty or contains ";" or ":"`, key)
+		default:
+			entries = append(entries, Entry{Key: key, Value: value.AsString()})
+		}
+	}
+	return entries, nil
+}
+
+func splitText(text string) (entries []Entry, _ error) {
+	if strings.HasPrefix(strings.TrimSpace(text), "[") {
+		return nil, errors.New(`JSON can't be merged by name; write a map, or text such as "cpus:4;mem:4096"`)
+	}
+	for part := range strings.SplitSeq(text, ";") {
+		key, value, _ := strings.Cut(part, ":")
+		switch e := (Entry{Key: strings.TrimSpace(key), Value: strings.TrimSpace(value)}); {
+		case strings.TrimSpace(part) == "":
+		case e.Key == "" || e.Value == "":
+			return nil, fmt.Errorf("%q isn't name:value", part)
+		default:
+			entries = append(entries, e)
+		}
+	}
+	return entries, nil
+}
