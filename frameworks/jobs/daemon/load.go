@@ -49,7 +49,7 @@ func load(path string, at *clusterfile.Revision) (*Config, error) {
 		eval = scope.Context
 	}
 	c := &Config{}
-	if err := explain(path, gohcl.DecodeBody(body, eval, c)); err != nil {
+	if err := asError(path, gohcl.DecodeBody(body, eval, c)); err != nil {
 		return nil, err
 	}
 	if err := c.Normalize(); err != nil {
@@ -66,7 +66,7 @@ func sourceOf(path string, at *clusterfile.Revision) (hcl.Body, *hclfile.Scope, 
 	}
 	if strings.EqualFold(filepath.Ext(path), ".json") {
 		file, problems := json.Parse(source, path)
-		return file.Body, nil, explain(path, problems)
+		return file.Body, nil, asError(path, problems)
 	}
 	body, problems := hclfile.Parse(path, source)
 	if problems.HasErrors() {
@@ -78,14 +78,14 @@ func sourceOf(path string, at *clusterfile.Revision) (hcl.Body, *hclfile.Scope, 
 	}
 	inputs := hclfile.OfProcess()
 	if stack != nil {
-		body, inputs = merge(stack.Layers), stack.Inputs
+		body, inputs = mergeLayers(stack.Layers), stack.Inputs
 	}
 	scope, rest, problems := hclfile.Evaluate(body, inputs, hclfile.Options{Flag: "--var"})
-	return rest, scope, explain(path, problems)
+	return rest, scope, asError(path, problems)
 }
 
-// merge returns the blocks of all layers, and each attribute from the last layer that has it.
-func merge(layers []clusterfile.Layer) *hclsyntax.Body {
+// mergeLayers returns the blocks of all layers, and each attribute from the last layer that has it.
+func mergeLayers(layers []clusterfile.Layer) *hclsyntax.Body {
 	merged := &hclsyntax.Body{Attributes: hclsyntax.Attributes{}}
 	for _, l := range layers {
 		merged.Blocks, merged.SrcRange = append(merged.Blocks, l.Body.Blocks...), l.Body.SrcRange
@@ -100,7 +100,7 @@ func merge(layers []clusterfile.Layer) *hclsyntax.Body {
 	return merged
 }
 
-func explain(path string, problems hcl.Diagnostics) error {
+func asError(path string, problems hcl.Diagnostics) error {
 	if !problems.HasErrors() {
 		return nil
 	}

@@ -24,6 +24,8 @@ type Source struct {
 	// Version is the block's version. Pins has the lock file's checksums for that version, keyed by platform. Pins may be nil.
 	Version string
 	Pins    map[string]string
+	// SignatureOnly is set if the version comes from the cluster's file. It has no pins, since a master can't write its lock file.
+	SignatureOnly bool
 	// Caches are additional, read-only caches to look in.
 	Caches []string
 }
@@ -34,7 +36,7 @@ type Program struct{ Path, SHA256 string }
 // Statement returns the vendor's signed statement for a version, after verifying it. For a pinned version, it looks in s.Caches
 // first, so that a Mezzo upgrade can rewrite the lock file even while the registry is down.
 func (s *Source) Statement(ctx context.Context, version string) (*Statement, error) {
-	if version == s.Version && s.Pins != nil {
+	if version == s.Version && (s.Pins != nil || s.SignatureOnly) {
 		for _, dir := range s.Caches {
 			if _, st, err := s.verified(ctx, s.in(dir), version); err == nil {
 				return st, nil

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
@@ -200,6 +201,7 @@ func (s *Settings) pin(path string) (err error) {
 		locked, ok := s.lock.Plugins[LockKey(p.Kind, p.Name)]
 		switch {
 		case !ok || p.Source != "" || locked.SHA256 == "" || p.SHA256 == locked.SHA256:
+		case clusterfile.IsShared(p.config.places["sha256"]): // a change of the cluster's file doesn't rewrite the lock file
 		case p.SHA256 == "":
 			p.SHA256 = locked.SHA256
 		default:

@@ -149,7 +149,7 @@ func (l *listing) fields(block string, body *hclsyntax.Body, fields []field) {
 // entries lists each attribute or resource by itself, if they're merged from layers.
 func (l *listing) entries(name string, a *hclsyntax.Attribute) {
 	if merged, ok := a.Expr.(*clusterfile.Merged); ok {
-		entries, _ := merged.Entries(l.scope.Context) // resources in JSON have none
+		entries, _ := merged.Entries(l.scope.Context) // Load has reported any errors
 		for _, e := range entries {
 			l.add(name+"."+e.Key, e.Value, e.From)
 		}

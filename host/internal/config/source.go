@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 )
 
 func (p *Plugin) sourceFields() []field {
@@ -80,7 +81,8 @@ func (s *Settings) SourceOf(p Plugin) (*artifact.Source, error) {
 		Attempts: i.DownloadAttempts, DockerConfig: string(i.DockerConfig),
 	}
 	source := &artifact.Source{Place: place, Kind: p.Kind, Name: p.Name, Keys: p.TrustedKeys, Version: p.Version}
-	if locked := s.lock.Plugins[LockKey(p.Kind, p.Name)]; locked.Version == p.Version {
+	source.SignatureOnly = clusterfile.IsShared(p.config.places["version"])
+	if locked := s.lock.Plugins[LockKey(p.Kind, p.Name)]; locked.Version == p.Version && !source.SignatureOnly {
 		source.Pins = locked.Platforms
 	}
 	return source, nil

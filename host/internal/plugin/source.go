@@ -19,7 +19,7 @@ func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 		return s, nil
 	case o.DataDir == "":
 		return s, errors.New("there is no folder for its program")
-	case o.RequireChecksum && s.Version == s.Source.Version && s.Source.Pins == nil:
+	case o.RequireChecksum && s.Version == s.Source.Version && s.Source.Pins == nil && !s.Source.SignatureOnly:
 		return s, s.at("version", fmt.Errorf("version %s isn't in the lock file: run `mezzo plugin lock FILE`", s.Version))
 	}
 	if err := os.MkdirAll(o.DataDir, 0o711); err != nil { //nolint:gosec // plugins run as other users and must be able to enter it

@@ -1,6 +1,7 @@
 package clusterfile
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,12 +14,13 @@ import (
 	"github.com/zclconf/go-cty/cty/convert"
 
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // MergesByName reports whether the layers' values for a setting are merged, instead of replacing each other.
 func MergesByName(path string) bool { return path == "agent.attributes" || path == "agent.resources" }
 
-// Merged is the expression for an agent's attributes or resources in all layers. Its value is in Mesos's text format.
+// Merged is the expression for an agent's attributes or resources in all layers. Its value is a string, as from [Join].
 type Merged struct {
 	hclsyntax.Expression
 	parts []hclsyntax.Attribute
@@ -30,6 +32,8 @@ type Entry struct {
 	Key, Value string
 	// From is where a layer sets the entry.
 	From *hclsyntax.Attribute
+	// isJSON is set if Value is a whole resource in Mesos's JSON.
+	isJSON bool
 }
 
 func (e Entry) name() string {
@@ -74,11 +78,12 @@ func (m *Merged) Entries(eval *hcl.EvalContext) (all []Entry, _ hcl.Diagnostics)
 
 // Value implements hcl.Expression.
 func (m *Merged) Value(eval *hcl.EvalContext) (cty.Value, hcl.Diagnostics) {
-	if value, problems := m.Expression.Value(eval); len(m.parts) == 1 && value.Type() == cty.String {
-		return value, problems // it may be JSON
-	}
 	entries, problems := m.Entries(eval)
-	return Join(entries), problems
+	text, err := Join(entries)
+	if err != nil {
+		problems = mistake(m.Range(), "Invalid resources", "%v.", err)
+	}
+	return cty.StringVal(text), problems
 }
 
 // Trace returns what the layers' expressions use, for [hclfile.Scope.Trace].
@@ -89,18 +94,34 @@ func (m *Merged) Trace(own *hclfile.Scope) (uses []hclfile.Use) {
 	return uses
 }
 
-// Join returns entries in Mesos's text format.
-func Join(entries []Entry) cty.Value {
+// Join returns entries in Mesos's text format, or as a JSON list if one of them is JSON.
+func Join(entries []Entry) (string, error) {
+	hasJSON := slices.ContainsFunc(entries, func(e Entry) bool { return e.isJSON })
 	var texts []string
 	for _, e := range entries {
-		if e.Value != "" {
+		switch {
+		case e.Value == "":
+		case e.isJSON:
+			texts = append(texts, e.Value)
+		case hasJSON:
+			parsed, err := resource.Parse(e.Key+":"+e.Value, "")
+			if err != nil {
+				return "", err
+			}
+			if list, _ := json.Marshal(parsed); len(list) > len("[]") { // can't fail: resources are plain data
+				texts = append(texts, string(list[1:len(list)-1]))
+			}
+		default:
 			texts = append(texts, e.Key+":"+e.Value)
 		}
 	}
-	return cty.StringVal(strings.Join(texts, ";"))
+	if hasJSON {
+		return "[" + strings.Join(texts, ",") + "]", nil
+	}
+	return strings.Join(texts, ";"), nil
 }
 
-// Split returns the entries of a map, or of a string in Mesos's text format. It leaves out values that are unknown.
+// Split returns the entries of a map, or of a string in Mesos's text format or JSON. It leaves out values that are unknown.
 func Split(v cty.Value) (entries []Entry, _ error) {
 	if v.Type() == cty.String && !v.IsNull() {
 		return splitText(v.AsString())
@@ -126,7 +147,7 @@ func Split(v cty.Value) (entries []Entry, _ error) {
 
 func splitText(text string) (entries []Entry, _ error) {
 	if strings.HasPrefix(strings.TrimSpace(text), "[") {
-		return nil, errors.New(`JSON can't be merged by name; write a map, or text such as "cpus:4;mem:4096"`)
+		return splitJSON(text)
 	}
 	for part := range strings.SplitSeq(text, ";") {
 		key, value, _ := strings.Cut(part, ":")
@@ -139,4 +160,17 @@ func splitText(text string) (entries []Entry, _ error) {
 		}
 	}
 	return entries, nil
+}
+
+func splitJSON(text string) (entries []Entry, _ error) {
+	var list []json.RawMessage
+	err := json.Unmarshal([]byte(text), &list)
+	for _, object := range list {
+		var named struct {
+			Name string `json:"name"`
+		}
+		err = errors.Join(err, json.Unmarshal(object, &named))
+		entries = append(entries, Entry{Key: named.Name, Value: string(object), isJSON: true})
+	}
+	return entries, err
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 
@@ -19,6 +20,9 @@ const (
 	DefaultsName = "release's defaults"
 	fileName     = "cluster's file"
 )
+
+// IsShared reports whether a position is in the cluster's file.
+func IsShared(at hcl.Range) bool { return strings.HasPrefix(at.Filename, fileName) }
 
 // followAttribute marks an own file that is incomplete without the other layers.
 const followAttribute = "follow_cluster"
@@ -100,7 +104,7 @@ func (m *Member) layers(source []byte, r Revision) ([]Layer, error) {
 		return []Layer{own}, nil
 	default:
 		if source, err = m.WithoutUnedited(source); err == nil {
-			own, err = parseLayer(m.OwnFile, source)
+			own, err = parseLayer(m.OwnFile+" (short form)", source)
 		}
 		if err != nil {
 			return nil, err
