@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -20,6 +21,9 @@ func (s *Store) Watch(ctx context.Context) {
 	all := slices.Collect(maps.Values(s.images))
 	s.mu.Unlock()
 	s.settleLater(all...)
+	if slices.ContainsFunc(all, isProbe) {
+		s.removeProbe()
+	}
 	var swept time.Time
 	var left float64 // the free share of the disk after that sweep
 	for {
@@ -107,6 +111,16 @@ func (s *Store) Prune(keep []string) error {
 		return err
 	}
 	return s.removeLayers()
+}
+
+func isProbe(i *Image) bool { return i.Name == clusterimage.Probe }
+
+// removeProbe removes the image of trial containers, unless one is running. Watch removes its layer.
+func (s *Store) removeProbe() {
+	probes := slices.DeleteFunc(s.unused(nil), func(u lastUse) bool { return !isProbe(u.Image) })
+	if err := s.removeUnused(probes, func(string) bool { return true }); err != nil {
+		s.config.Log.Warn("could not remove unused images", "error", err)
+	}
 }
 
 // removeOldest removes the description of the unused image that was used least recently, and returns its name, or "" if there is

@@ -168,7 +168,11 @@ func (s *Store) Remove(container string) error {
 		}
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
+	usedProbe := slices.ContainsFunc(s.users[container], isProbe)
 	delete(s.users, container)
+	s.mu.Unlock()
+	if usedProbe {
+		s.removeProbe()
+	}
 	return nil
 }

@@ -1,4 +1,4 @@
-// Package probe is the program that `mezzo doctor` runs in a container. It tests the features that a team's containers
+// Package probe is the program that `mezzo doctor` and rollouts run in a container. It tests the features that a team's containers
 // need, and prints the failures. It's part of mezzo-fetch, which is the smallest Mezzo program that can use the network.
 //
 // It imports only the standard library.
@@ -32,4 +32,19 @@ type Result struct {
 	Name          string `json:"name,omitempty"`
 	Scheduler     string `json:"scheduler,omitempty"`
 	Peer          string `json:"peer,omitempty"`
+}
+
+// Problem describes the first step that has failed, or returns "".
+func (r Result) Problem() string {
+	switch {
+	case r.Volume != "":
+		return "the container can't write to a local volume: " + r.Volume
+	case r.Name != "":
+		return "the container can't resolve its job's name: " + r.Name
+	case r.Scheduler != "":
+		return "the container can't reach the job scheduler: " + r.Scheduler
+	case r.Peer != "":
+		return "the container can't reach one on another machine: " + r.Peer
+	}
+	return ""
 }

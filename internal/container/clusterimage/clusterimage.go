@@ -9,6 +9,12 @@ import (
 // Host is the registry host in the names of images that the job schedulers store. It's never looked up in DNS.
 const Host = "images.mezzo"
 
+// Probe is the image of a trial container. Each agent makes it from its own mezzo-fetch, and keeps it only while a container uses it.
+const Probe = "probe.mezzo/probe"
+
+// ProbeNotStatic is why an agent can't make the image Probe.
+const ProbeNotStatic = "mezzo-fetch isn't a static program; build it with CGO_ENABLED=0"
+
 // Is reports whether the job schedulers keep the image with this name.
 func Is(name string) bool { return strings.HasPrefix(name, Host+"/") }
 

@@ -27,6 +27,9 @@ func (p *puller) readsFolder() bool {
 // find looks for the job's image. In a registry, a digest takes the place of the name's tag, unless it's empty.
 func (p *puller) find(ctx context.Context, digest string) (*source, error) {
 	registry := p.job.Sources.Registry
+	if p.job.Name == clusterimage.Probe {
+		return findProbe()
+	}
 	if p.readsFolder() {
 		return p.findInFolder(registry)
 	}

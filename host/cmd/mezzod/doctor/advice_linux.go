@@ -14,7 +14,7 @@ import (
 // already suggests one for each firewall that it can read. Any other firewall is outside the cluster's machines, so no command would help.
 
 func (c *containerTrial) namesFailure(problem string) Finding {
-	host, port, _ := net.SplitHostPort(c.api.address)
+	host, port, _ := net.SplitHostPort(c.Scheduler())
 	return failure("", "it can't resolve its job's name: %s\nA firewall probably blocks the job scheduler. "+
 		"On %s, allow UDP port %s from all agents and from the containers' range %s.", problem, host, port, c.containerRange())
 }
@@ -41,13 +41,13 @@ func (c *containerTrial) peerFailure(host, problem string) Finding {
 		host, problem, c.tunnelAdvice(peer), c.containerRange())
 }
 
-func (t *trial) tunnelAdvice(peer entry) string {
+func (t *localTrial) tunnelAdvice(peer entry) string {
 	own, _ := t.entries()
 	return fmt.Sprintf("A firewall probably blocks WireGuard. Allow UDP port %d on %s and UDP port %d here, also in a cloud's security groups.",
 		peer.Endpoint.Port(), peer.Hostname, own.Endpoint.Port())
 }
 
-func (t *trial) containerRange() netip.Prefix {
+func (t *localTrial) containerRange() netip.Prefix {
 	return network.RangeIn(t.documents().Get(network.Key()).Data)
 }
 

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/trial"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
@@ -22,9 +23,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-var errNoLogin = errors.New("that needs an administrator's login")
-
-type trial struct {
+type localTrial struct {
 	Trial
 
 	settings *config.Settings
@@ -37,14 +36,14 @@ func (o Trial) Run(ctx context.Context) []Finding {
 	if err != nil || s.Agent == nil || s.Agent.Launcher == "posix" || os.Geteuid() != 0 {
 		return nil
 	}
-	t := &trial{Trial: o, settings: s}
+	t := &localTrial{Trial: o, settings: s}
 	t.hostname, _ = inventory.Hostname(s.Agent.Hostname) // ignore the error: the agent can't start without a host name anyway
 	found := named("namespaces", t.tryNamespaces(ctx))
 	runsImages := found[0].State == OK
 	if o.New {
 		found = append(found, t.kernelLacks(ctx)...)
 	}
-	if _, err := firstToAnswer(ctx, []string{s.Agent.Listen}); err != nil {
+	if _, err := trial.FirstToAnswer(ctx, []string{s.Agent.Listen}); err != nil {
 		return append(found, notTried(errors.New("the agent isn't running"))...)
 	}
 	var tried []Finding
@@ -59,7 +58,7 @@ func (o Trial) Run(ctx context.Context) []Finding {
 }
 
 // tryNamespaces runs mezzo-fetch to check that user namespaces work, and that the agent's work folder supports ID-mapped mounts.
-func (t *trial) tryNamespaces(ctx context.Context) []Finding {
+func (t *localTrial) tryNamespaces(ctx context.Context) []Finding {
 	folder := t.settings.Agent.WorkDir
 	for !machine("/").has(folder) {
 		folder = filepath.Dir(folder)
@@ -79,7 +78,7 @@ func (t *trial) tryNamespaces(ctx context.Context) []Finding {
 }
 
 // kernelLacks returns a warning for each feature of the kernel that is missing.
-func (t *trial) kernelLacks(ctx context.Context) []Finding {
+func (t *localTrial) kernelLacks(ctx context.Context) []Finding {
 	const m = machine("/")
 	a := t.settings.Agent
 	found := slices.Concat(named("kernel", m.checkKernel(a.UserNamespaces)), named("overlay", m.checkOverlay(ctx, a.WorkDir,
@@ -92,11 +91,12 @@ func (t *trial) kernelLacks(ctx context.Context) []Finding {
 }
 
 // tryContainer runs the test container if possible. Trials on one machine use the same job names, so a file lock serializes them.
-func (t *trial) tryContainer(ctx context.Context) []Finding {
-	c, err := t.prepareContainer(ctx)
-	if err != nil && t.Login == nil {
+func (t *localTrial) tryContainer(ctx context.Context) []Finding {
+	if t.Login == nil {
 		return nil // without a login, skipping this test is expected and needs no warning
-	} else if err != nil {
+	}
+	c, err := trial.Prepare(ctx, t.Login, "doctor", t.hostname)
+	if err != nil {
 		return notTried(err)
 	}
 	lock, err := os.Open(t.File)
@@ -105,20 +105,20 @@ func (t *trial) tryContainer(ctx context.Context) []Finding {
 	}
 	defer lock.Close()
 	for began := time.Now(); errors.Is(unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK); {
-		if pause(ctx) != nil || time.Since(began) > runTime {
+		if pause(ctx) != nil || time.Since(began) > trial.RunTime {
 			return notTried(errors.New("another check is running"))
 		}
 	}
-	return c.run(ctx)
+	return (&containerTrial{localTrial: t, Container: c}).run(ctx)
 }
 
 // tryScheduler checks that this machine can reach a job scheduler, which agents need to resolve job names. A refused
 // connection is only a warning, because it means that no scheduler runs there, or that the scheduler is restarting.
-func (t *trial) tryScheduler(ctx context.Context) []Finding {
+func (t *localTrial) tryScheduler(ctx context.Context) []Finding {
 	if len(t.Schedulers) == 0 {
 		return nil
 	}
-	address, err := firstToAnswer(ctx, t.Schedulers)
+	address, err := trial.FirstToAnswer(ctx, t.Schedulers)
 	if errors.Is(err, unix.ECONNREFUSED) {
 		return []Finding{warning("", "no job scheduler answers, so tasks here can't resolve the names of jobs: %v", err)}
 	} else if err != nil {
@@ -130,7 +130,7 @@ func (t *trial) tryScheduler(ctx context.Context) []Finding {
 }
 
 // hasWireGuard reports whether the agent is configured for the cluster network, and this machine supports WireGuard.
-func (t *trial) hasWireGuard(ctx context.Context) bool {
+func (t *localTrial) hasWireGuard(ctx context.Context) bool {
 	if !slices.ContainsFunc(t.settings.Of("isolator"), func(p config.Plugin) bool { return p.Name == clusternet.Name }) {
 		return false
 	}
@@ -138,40 +138,13 @@ func (t *trial) hasWireGuard(ctx context.Context) bool {
 	return err == nil && lacks.WireGuard == ""
 }
 
-func (t *trial) again() string { return "mezzo doctor " + shell.Word(t.File) }
+func (t *localTrial) again() string { return "mezzo doctor " + shell.Word(t.File) }
 
 func notTried(why error) []Finding {
 	if errors.Is(why, context.DeadlineExceeded) {
 		why = errors.New("it has taken too long; the machine may be very busy")
 	}
 	return named("container", []Finding{warning("", "no container was tried: %v", why)})
-}
-
-// firstToAnswer dials all addresses concurrently, and returns the first one to accept a connection.
-func firstToAnswer(ctx context.Context, addresses []string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience/2)
-	defer cancel()
-	answered, failures := make(chan string, len(addresses)), make(chan error, len(addresses))
-	for _, address := range addresses {
-		go func() {
-			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-			if err != nil {
-				failures <- err
-				return
-			}
-			_ = conn.Close()
-			answered <- address
-		}()
-	}
-	err := errors.New("there is no address")
-	for range addresses {
-		select {
-		case address := <-answered:
-			return address, nil
-		case err = <-failures:
-		}
-	}
-	return "", err
 }
 
 func pause(ctx context.Context) error { return backoff.Sleep(ctx, 50*time.Millisecond) }

@@ -38,13 +38,13 @@ func (e entry) lacksWireGuard() bool {
 	return slices.ContainsFunc(e.Problems, func(p string) bool { return strings.Contains(p, "kernel has no WireGuard") })
 }
 
-func (t *trial) documents() *replica.Replica {
+func (t *localTrial) documents() *replica.Replica {
 	documents, _ := replica.Open(daemon.DocumentDir(t.settings.Agent.WorkDir)) // on error, the replica still has the readable documents
 	return documents
 }
 
 // entries returns the network state that this machine and the others have published. own is empty until the masters have received it.
-func (t *trial) entries() (own entry, others []entry) {
+func (t *localTrial) entries() (own entry, others []entry) {
 	for _, d := range t.documents().All() {
 		var e entry
 		switch {
@@ -60,7 +60,7 @@ func (t *trial) entries() (own entry, others []entry) {
 
 // reports returns the network plugin's problems on this machine as findings. If the trial has failed, it adds other machines' problems,
 // since the cause may be there. All findings are warnings, because the plugin still lists a problem for a while after it's fixed.
-func (t *trial) reports(failed bool) (found []Finding) {
+func (t *localTrial) reports(failed bool) (found []Finding) {
 	own, others := t.entries()
 	for _, text := range slices.Concat(own.Problems, own.Warnings) {
 		if f := reported(text); f.Fix == "" || t.New { // skip firewall problems if doctor.Run has already checked for them
@@ -89,7 +89,7 @@ func reported(text string) Finding {
 }
 
 // tryTunnel waits for a WireGuard handshake with any other machine. It returns nothing if the cluster has no others.
-func (t *trial) tryTunnel(ctx context.Context) []Finding {
+func (t *localTrial) tryTunnel(ctx context.Context) []Finding {
 	ctx, cancel := context.WithTimeout(ctx, probe.Patience)
 	defer cancel()
 	var asked []entry

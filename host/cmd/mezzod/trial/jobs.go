@@ -1,4 +1,4 @@
-package doctor
+package trial
 
 import (
 	"cmp"
@@ -6,15 +6,26 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
+
+const (
+	// roomTime is how long a job waits for resources. offerTime applies if there is room, as after a restart, but no offer yet.
+	roomTime, offerTime = 5 * time.Second, 20 * time.Second
+	// waitingForOffers is how the scheduler says so.
+	waitingForOffers = "there is room"
+)
+
+// errHangs means that a task was launched, but hasn't got far enough in time.
+var errHangs = errors.New("it has taken too long; the machine may be very busy")
 
 type object = map[string]any
 
@@ -38,7 +49,7 @@ func findScheduler(ctx context.Context, login *leader.Client) (jobsAPI, error) {
 		return jobsAPI{}, err
 	}
 	api := jobsAPI{login: login}
-	if api.address, err = firstToAnswer(ctx, addresses); err != nil {
+	if api.address, err = FirstToAnswer(ctx, addresses); err != nil {
 		return api, fmt.Errorf("no job scheduler answers: %w", err)
 	}
 	var listed struct{ Teams []struct{ Name string } }
@@ -85,11 +96,12 @@ func (a jobsAPI) call(ctx context.Context, path string, body object, into any) e
 type jobStatus struct {
 	Waiting     string     `json:"waiting"`
 	FrameworkID string     `json:"framework_id"`
-	Instances   []instance `json:"instances"`
-	Ended       []instance `json:"ended"`
+	Instances   []Instance `json:"instances"`
+	Ended       []Instance `json:"ended"`
 }
 
-type instance struct {
+// Instance is the task of a trial's job.
+type Instance struct {
 	ID      string `json:"id"`
 	Agent   string `json:"agent"`
 	Host    string `json:"host"`
@@ -99,24 +111,44 @@ type instance struct {
 }
 
 // run submits a job with one instance, and waits until the instance has ended or the callback returns true for it.
-func (a jobsAPI) run(ctx context.Context, job object, wanted func(instance) bool) (jobStatus, instance, error) {
+func (a jobsAPI) run(ctx context.Context, job object, limit time.Duration, wanted func(Instance) bool) (jobStatus, Instance, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit+patience)
+	defer cancel()
 	if err := a.call(ctx, "/v1/jobs", object{"jobs": []object{job}}, new(any)); err != nil {
-		return jobStatus{}, instance{}, err
+		return jobStatus{}, Instance{}, err
 	}
-	for began := time.Now(); ; {
+	for began := time.Now(); ; _ = pause(ctx) { // if ctx is canceled, the next call fails
 		var status jobStatus
 		err := a.call(ctx, fmt.Sprint("/v1/jobs/", job["name"]), nil, &status)
+		waited, launched := time.Since(began), len(status.Instances) > 0
 		switch {
 		case err != nil:
-			return status, instance{}, err
+			return status, Instance{}, err
 		case len(status.Ended) > 0:
 			return status, status.Ended[0], nil
-		case slices.ContainsFunc(status.Instances, wanted):
+		case launched && wanted(status.Instances[0]):
 			return status, status.Instances[0], nil
-		case len(status.Instances) == 0 && status.Waiting != "" && time.Since(began) > roomTime:
-			return status, instance{}, fmt.Errorf("its job has to wait: %s", status.Waiting)
+		case launched && waited > limit:
+			return status, status.Instances[0], errHangs
+		case launched, status.Waiting == "":
+		case waited > offerTime, waited > roomTime && !strings.Contains(status.Waiting, waitingForOffers):
+			return status, Instance{}, fmt.Errorf("its job has to wait: %s", status.Waiting)
 		}
-		_ = pause(ctx) // if ctx is canceled, the next call fails
+	}
+}
+
+// remove removes jobs and their volumes, and waits until they are gone.
+func (a jobsAPI) remove(ctx context.Context, names ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, cleanupTime)
+	defer cancel()
+	for {
+		var err error
+		for _, name := range names {
+			err = errors.Join(err, a.purge(ctx, name))
+		}
+		if err == nil || pause(ctx) != nil {
+			return err
+		}
 	}
 }
 
@@ -140,3 +172,32 @@ func (a jobsAPI) purge(ctx context.Context, name string) error {
 	}
 	return nil
 }
+
+// FirstToAnswer dials all addresses concurrently, and returns the first one to accept a connection.
+func FirstToAnswer(ctx context.Context, addresses []string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience/2)
+	defer cancel()
+	answered, failures := make(chan string, len(addresses)), make(chan error, len(addresses))
+	for _, address := range addresses {
+		go func() {
+			conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+			if err != nil {
+				failures <- err
+				return
+			}
+			_ = conn.Close()
+			answered <- address
+		}()
+	}
+	err := errors.New("there is no address")
+	for range addresses {
+		select {
+		case address := <-answered:
+			return address, nil
+		case err = <-failures:
+		}
+	}
+	return "", err
+}
+
+func pause(ctx context.Context) error { return backoff.Sleep(ctx, 50*time.Millisecond) }
