@@ -4,14 +4,17 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/container/clusterimage"
 )
 
 // Digests maps the names of images, as they were written, to their digests.
 type Digests map[string]string
 
-// HasTag reports whether the name of the task's image can mean different images over time.
+// HasTag reports whether the name of the task's image can mean different images over time. The trial container's image
+// must not be pinned, because each agent makes its own.
 func (t *Task) HasTag() bool {
-	return t.Image != "" && !strings.Contains(t.Image, "@") && !IsClusterImage(t.Image)
+	return t.Image != "" && !strings.Contains(t.Image, "@") && !IsClusterImage(t.Image) && t.Image != clusterimage.Probe
 }
 
 // ExactImage returns the name of the task's image, with the digest if it's known.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,15 +16,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/trial"
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// rollout changes the version of one plugin on all agents. It stores nothing: each agent records its own version.
-type rollout struct {
+// pluginRollout changes the version of one plugin on all agents. It stores nothing: each agent records its own version.
+type pluginRollout struct {
 	canaries, batch      int
 	healthyFor, patience time.Duration
+	noTrial              bool
+	// untried makes the command say only once that it can't run the trial container.
+	untried sync.Once
 
 	client     *client.Client
 	progress   io.Writer
@@ -35,7 +40,7 @@ type rollout struct {
 }
 
 func newPluginRollout(o *cli.Options) *cobra.Command {
-	r := &rollout{}
+	r := &pluginRollout{}
 	cmd := &cobra.Command{
 		Use: "rollout KIND NAME VERSION", Short: "Upgrade a plugin on all agents, and go back if it fails", Args: cli.Args(cobra.ExactArgs(3)),
 		Long: `Upgrades the agents that have the plugin from a source: a few first, then the others in batches. Tasks keep running. Each agent
@@ -61,15 +66,16 @@ and reloading plugins. The shipped ones do for administrators.`,
 			return r.run(cmd, o, a, func(ctx context.Context) error { return r.forward(ctx, a[2]) })
 		},
 	}
-	cmd.Flags().IntVar(&r.canaries, "canaries", 2, "`NUMBER` of agents to upgrade first")
+	cmd.Flags().IntVar(&r.canaries, "canaries", 1, "`NUMBER` of agents to upgrade first")
 	cmd.Flags().IntVar(&r.batch, "batch", 0, "`NUMBER` of agents in each later batch (default a tenth of all, and at least 5)")
 	cmd.Flags().DurationVar(&r.healthyFor, "healthy-for", 30*time.Second, "how long to watch each batch")
 	cmd.Flags().DurationVar(&r.patience, "agent-timeout", 30*time.Second, "how long to wait for an agent that stops answering")
+	cmd.Flags().BoolVar(&r.noTrial, "no-trial", false, "don't run the trial container")
 	return cmd
 }
 
 func newPluginRollback(o *cli.Options) *cobra.Command {
-	r := &rollout{}
+	r := &pluginRollout{}
 	return &cobra.Command{
 		Use: "rollback KIND NAME", Short: "Take back a plugin's last rollout", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `Returns each agent that the last rollout has changed to the version that it had before, without batches. Agents have that version in
@@ -79,7 +85,7 @@ their cache, so the registry needn't be up. Running it again finishes the job, a
 	}
 }
 
-func (r *rollout) run(cmd *cobra.Command, o *cli.Options, args []string, change func(context.Context) error) (err error) {
+func (r *pluginRollout) run(cmd *cobra.Command, o *cli.Options, args []string, change func(context.Context) error) (err error) {
 	if r.client, err = o.Client(); err != nil {
 		return err
 	}
@@ -97,14 +103,14 @@ func (r *rollout) run(cmd *cobra.Command, o *cli.Options, args []string, change 
 	return cmp.Or(err, o.Print(cmd.OutOrStdout(), r.rows()))
 }
 
-func (r *rollout) findTargets(ctx context.Context) error {
+func (r *pluginRollout) findTargets(ctx context.Context) error {
 	agents, err := fleet.Survey(ctx, r.client, fleet.AgentTimeout)
 	if err != nil {
 		return err
 	}
 	var local []string
 	for _, a := range agents {
-		switch p, found := r.among(a.Plugins); {
+		switch p, found := trial.Among(a.Plugins, r.kind, r.name); {
 		case a.Err != nil:
 			r.silent = append(r.silent, a)
 		case found && p.Release == nil:
@@ -125,20 +131,11 @@ func (r *rollout) findTargets(ctx context.Context) error {
 	return fmt.Errorf("no agent has %s %q from a source; see `mezzo plugin list --all`", r.kind, r.name)
 }
 
-func (r *rollout) among(plugins []plugin.Status) (plugin.Status, bool) {
-	for _, p := range plugins {
-		if p.Kind == r.kind && p.Name == r.name {
-			return p, true
-		}
-	}
-	return plugin.Status{}, false
-}
-
-func (r *rollout) forward(ctx context.Context, version string) error {
+func (r *pluginRollout) forward(ctx context.Context, version string) error {
 	var done, rest []*target
 	for _, t := range r.targets {
 		if t.version == version {
-			t.since, done = t.before, append(done, t)
+			done = append(done, t)
 		} else {
 			rest = append(rest, t)
 		}
@@ -146,7 +143,7 @@ func (r *rollout) forward(ctx context.Context, version string) error {
 	var err error
 	if len(done) > 0 { // an interrupted rollout may not have checked these agents
 		r.say("Checking the agents that already have %s: %s", version, namesOf(done))
-		err = r.watch(ctx, done, nil)
+		err = r.resume(ctx, done)
 	}
 	for size := r.canaries; err == nil && len(rest) > 0; size = cmp.Or(r.batch, max(5, len(r.targets)/10)) {
 		batch := rest[:min(size, len(rest))]
@@ -165,16 +162,25 @@ func (r *rollout) forward(ctx context.Context, version string) error {
 	return errors.Join(fmt.Errorf("rollout of %s stopped: %w", version, err), r.putBack(ctx))
 }
 
+// resume checks the agents that had the version before this run. One container is enough to tell whether the version fails launches.
+func (r *pluginRollout) resume(ctx context.Context, done []*target) error {
+	_ = fleet.InParallel(done, func(t *target) error { t.beginWatch(ctx); return nil })
+	if result := done[0].rehearse(ctx); result.Outcome == trial.Failed {
+		return done[0].failTrial(result)
+	}
+	return r.watch(ctx, done, nil)
+}
+
 // upgrade upgrades a batch, and returns the agents that it didn't skip. It skips agents that are already down, because
 // their failure says nothing about the new version.
-func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) (upgraded []*target, err error) {
+func (r *pluginRollout) upgrade(ctx context.Context, batch []*target, version string) (upgraded []*target, err error) {
 	err = fleet.InParallel(batch, func(t *target) error {
 		now, err := t.status(ctx)
 		if t.agent.Err = err; err != nil {
 			return ctx.Err()
 		}
 		t.before, t.version = now, now.Release.Version
-		return t.change(ctx, version, plugin.Rollout)
+		return t.upgrade(ctx, version)
 	})
 	for _, t := range batch {
 		if t.agent.Err == nil {
@@ -188,7 +194,7 @@ func (r *rollout) upgrade(ctx context.Context, batch []*target, version string) 
 }
 
 // watch checks that the batch stays healthy for r.healthyFor. Afterward, it checks the health of the earlier batches once.
-func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
+func (r *pluginRollout) watch(ctx context.Context, batch, earlier []*target) error {
 	for end := time.Now().Add(r.healthyFor); len(batch) > 0; {
 		last := !time.Now().Before(end)
 		if err := fleet.InParallel(batch, func(t *target) error { return t.check(ctx, true) }); err != nil {
@@ -206,7 +212,7 @@ func (r *rollout) watch(ctx context.Context, batch, earlier []*target) error {
 
 // putBack undoes the changes that this run made. If an agent already had the new version before this run, it may have
 // been running that version for months. So such an agent is only rolled back if its plugin is unhealthy.
-func (r *rollout) putBack(ctx context.Context) error {
+func (r *pluginRollout) putBack(ctx context.Context) error {
 	changed := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return t.wayBack() == "" })
 	if len(changed) == 0 {
 		return nil
@@ -223,7 +229,7 @@ func (r *rollout) putBack(ctx context.Context) error {
 }
 
 // backward rolls back the latest rollout, or finishes an interrupted rollback.
-func (r *rollout) backward(ctx context.Context) error {
+func (r *pluginRollout) backward(ctx context.Context) error {
 	latest := slices.MaxFunc(r.targets, func(a, b *target) int { return a.before.Release.Time.Compare(b.before.Release.Time) }).before.Release
 	if latest.Previous == "" {
 		return fmt.Errorf("%s %q has no rollout to take back", r.kind, r.name)
@@ -238,12 +244,12 @@ func (r *rollout) backward(ctx context.Context) error {
 	return fleet.InParallel(affected, func(t *target) error { return t.change(ctx, t.before.Release.Previous, plugin.Rollback) })
 }
 
-func (r *rollout) say(format string, args ...any) {
+func (r *pluginRollout) say(format string, args ...any) {
 	fmt.Fprintln(r.progress, cli.Escape(fmt.Sprintf(format, args...)))
 }
 
 // rows lists the agents by version. In JSON, that's an object with a list of names for each version.
-func (r *rollout) rows() cli.Rows {
+func (r *pluginRollout) rows() cli.Rows {
 	names := map[string][]string{}
 	for _, t := range r.targets {
 		version := t.version

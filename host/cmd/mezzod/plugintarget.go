@@ -6,30 +6,26 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/trial"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-const (
-	// changeTimeout is how long an agent may take to download and start a version.
-	changeTimeout = 10 * time.Minute
-	// failedCalls is how many times one plugin method must fail, with no successful call, before the version counts as unhealthy.
-	failedCalls = 3
-)
+// changeTimeout is how long an agent may take to download and start a version.
+const changeTimeout = 10 * time.Minute
 
 // target is an agent in a rollout.
 type target struct {
-	rollout *rollout
+	rollout *pluginRollout
 	agent   *fleet.Plugins
-	// The before field is the plugin's status before the rollout. The since field is the baseline for health checks.
-	before, since plugin.Status
+	// before is the plugin's status before the rollout. watch is nil until it's the agent's turn.
+	before plugin.Status
+	watch  *trial.Watch
 	// version is the version that the agent last reported. If the agent didn't answer a request to change its version,
 	// the perhaps field holds the requested version, which the agent may or may not be running.
 	version, perhaps string
@@ -42,11 +38,52 @@ func (t *target) status(ctx context.Context) (plugin.Status, error) {
 	if err := fleet.ListPlugins(ctx, t.rollout.client, &client.Agent{ID: t.agent.ID}, "", &all); err != nil {
 		return plugin.Status{}, err
 	}
-	p, _ := t.rollout.among(all)
+	p, _ := trial.Among(all, t.rollout.kind, t.rollout.name)
 	if p.Release == nil {
 		return p, errors.New("it no longer has the plugin from a source")
 	}
 	return p, nil
+}
+
+func (t *target) beginWatch(ctx context.Context) {
+	t.watch = trial.NewWatch(ctx, t.rollout.client, []fleet.DaemonStatus{{Kind: fleet.AgentKind, AgentID: t.agent.ID}})
+	t.watch.Subject = t.before
+}
+
+func (t *target) rehearse(ctx context.Context) trial.Result {
+	if t.rollout.noTrial {
+		return trial.Result{Outcome: trial.NotTried}
+	}
+	result := t.watch.Rehearse(ctx)
+	if result.Outcome != trial.Passed && ctx.Err() == nil {
+		t.rollout.untried.Do(func() { t.rollout.say("The trial container doesn't run on %s: %s", t.agent.Name, result.Reason) })
+	}
+	return result
+}
+
+func (t *target) failTrial(result trial.Result) error {
+	t.unhealthy = true
+	return fmt.Errorf("%s: the trial container has failed: %s", t.agent.Name, result.Reason)
+}
+
+// upgrade changes the version. If the trial container has passed before that, it must not fail afterward.
+func (t *target) upgrade(ctx context.Context, version string) error {
+	t.beginWatch(ctx)
+	rehearsal := t.rehearse(ctx)
+	if err := t.change(ctx, version, plugin.Rollout); err != nil {
+		return err
+	}
+	if err := t.check(ctx, true); err != nil || rehearsal.Outcome != trial.Passed {
+		return err
+	}
+	result := t.watch.TryContainer(ctx)
+	if result.Outcome == trial.Failed {
+		return t.failTrial(result)
+	}
+	if result.Outcome == trial.NotTried && ctx.Err() == nil {
+		t.rollout.say("The trial container wasn't tried on %s: %s", t.agent.Name, result.Reason)
+	}
+	return ctx.Err()
 }
 
 // change makes the agent run a version. It returns when the new plugin has started and recovered.
@@ -57,10 +94,9 @@ func (t *target) change(ctx context.Context, version string, why plugin.Reason) 
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	q := url.Values{"kind": {t.rollout.kind}, "name": {t.rollout.name}, "version": {version}, "reason": {string(why)}}
-	var now plugin.Status
-	err := t.rollout.client.PostJSON(ctx, &client.Agent{ID: t.agent.ID}, "/plugins/version?"+q.Encode(), &now)
+	err := t.rollout.client.PostJSON(ctx, &client.Agent{ID: t.agent.ID}, "/plugins/version?"+q.Encode(), new(plugin.Status))
 	if err == nil {
-		t.since, t.version, t.perhaps = now, version, ""
+		t.version, t.perhaps = version, ""
 		return nil
 	}
 	if !refused(err) && version != t.version {
@@ -85,14 +121,25 @@ func (t *target) persist(ctx context.Context, call func() error) error {
 	}
 }
 
-// check returns an error if the plugin is unhealthy. With mustAnswer, an agent that doesn't answer is an error, too.
+// check returns an error if a plugin is unhealthy. With mustAnswer, an agent that doesn't answer is an error, too.
 func (t *target) check(ctx context.Context, mustAnswer bool) error {
-	now, err := t.status(ctx)
+	var now plugin.Status
+	var trouble error
+	ask := func() (err error) {
+		if now, err = t.status(ctx); err != nil {
+			return err
+		}
+		if trouble = t.watch.Check(ctx); errors.Is(trouble, trial.ErrNoAnswer) {
+			return trouble
+		}
+		return nil
+	}
+	err := ask()
 	if err != nil && !mustAnswer {
 		return ctx.Err()
 	}
 	if err != nil {
-		err = t.persist(ctx, func() (err error) { now, err = t.status(ctx); return err })
+		err = t.persist(ctx, ask)
 	}
 	if err != nil {
 		return fmt.Errorf("%s has stopped answering: %w", t.agent.Name, err)
@@ -101,9 +148,9 @@ func (t *target) check(ctx context.Context, mustAnswer bool) error {
 		t.version = now.Release.Version
 		return fmt.Errorf("%s has changed to version %s meanwhile", t.agent.Name, t.version)
 	}
-	if trouble := newTrouble(t.before, t.since, now); trouble != "" {
+	if trouble != nil {
 		t.unhealthy = true
-		return fmt.Errorf("%s: %s", t.agent.Name, trouble)
+		return fmt.Errorf("%s: %w", t.agent.Name, trouble)
 	}
 	return nil
 }
@@ -115,32 +162,6 @@ func (t *target) wayBack() string {
 		return old.Version
 	case t.unhealthy && old.RolledBackFrom == "":
 		return old.Previous
-	}
-	return ""
-}
-
-// newTrouble describes any new problem with the plugin, or returns "" if there is none. It compares the current status
-// with a baseline, which is passed as since. A Problem that the plugin already had before the rollout is ignored. The
-// current counters may be lower than the baseline's, because they reset when the agent restarts.
-func newTrouble(before, since, now plugin.Status) string {
-	switch {
-	case now.State != report.Ready && now.Error != "":
-		return "the plugin has crashed: " + now.Error
-	case now.Restarts > 0 && now.Restarts != since.Restarts:
-		return "the plugin has crashed: " + now.LastError
-	case now.State != report.Ready, now.Problem != "" && now.Problem != before.Problem:
-		return now.Trouble()
-	case now.Bugs > since.Bugs:
-		return "the plugin has failed with an unexpected error, or broken its contract; see the agent's log"
-	}
-	for _, was := range since.RPCs {
-		i := slices.IndexFunc(now.RPCs, func(r report.RPC) bool { return r.Method == was.Method })
-		if i < 0 || was.Errors == was.Count { // skip methods that never succeeded, such as an optional one that the plugin lacks
-			continue
-		}
-		if is := now.RPCs[i]; is.Count >= was.Count+failedCalls && is.Count-is.Errors == was.Count-was.Errors {
-			return fmt.Sprintf("all %d calls of %s have failed; see the agent's log", is.Count-was.Count, is.Method)
-		}
 	}
 	return ""
 }
