@@ -65,7 +65,7 @@ func validateConfig(ctx context.Context, path string, offline bool) (warnings []
 		return nil, 0, err
 	}
 	if offline {
-		plugins, err = admin.ValidateOffline(settings)
+		plugins, err = admin.ValidateOffline(ctx, settings)
 		return settings.Warnings, plugins, err
 	}
 	warnings, plugins, err = daemon.Validate(ctx, settings)

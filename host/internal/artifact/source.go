@@ -109,7 +109,7 @@ func (s *Source) cached(ctx context.Context, cache Place, version string) (Progr
 	if err != nil {
 		return Program{}, err
 	}
-	platform, err := st.choose(Machine)
+	platform, err := st.Choose(Machine)
 	if err != nil {
 		return Program{}, err
 	}
@@ -121,7 +121,7 @@ func (s *Source) download(ctx context.Context, cache Place, version string) (Pro
 	if err != nil {
 		return Program{}, err
 	}
-	platform, err := st.choose(Machine)
+	platform, err := st.Choose(Machine)
 	if err != nil {
 		return Program{}, err
 	}

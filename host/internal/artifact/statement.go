@@ -129,8 +129,8 @@ func (s signed) parse(version string) (*Statement, error) {
 	return &st, CheckPlatforms(st.Platforms)
 }
 
-// choose picks the platform to use for a machine. It prefers an exact match, and falls back to Any.
-func (st *Statement) choose(machine string) (string, error) {
+// Choose picks the platform to use for a machine. It prefers an exact match, and falls back to Any.
+func (st *Statement) Choose(machine string) (string, error) {
 	for _, platform := range []string{machine, Any} {
 		if _, ok := st.Platforms[platform]; ok {
 			return platform, nil

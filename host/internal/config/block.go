@@ -1,6 +1,10 @@
 package config
 
-import "github.com/mezzo-cluster/mezzo/host/internal/telemetry"
+import (
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
+)
 
 // Block is a kind of block that a configuration can have.
 type Block struct {
@@ -19,15 +23,21 @@ type Attribute struct {
 	Value any
 	// Kind describes the accepted values, such as "path". It's empty if the type of Value is enough.
 	Kind string
+	// Set checks a value that is known and not null, and stores it in Value.
+	Set func(cty.Value) error
+	// Secret is set if the value can have secrets.
+	Secret bool
 }
 
-// Blocks lists all settings that Load accepts, for the reference in the docs.
+// Blocks lists all settings that Load accepts, for the reference in the docs and the check of the cluster's file.
 func Blocks() []Block {
 	var all []Block
 	add := func(name string, defaults any, fields []field) {
 		b := Block{Name: name, Defaults: defaults}
 		for _, f := range fields {
-			b.Attributes = append(b.Attributes, Attribute{Name: f.name, Required: f.required, Value: f.to, Kind: f.kind})
+			b.Attributes = append(b.Attributes, Attribute{
+				Name: f.name, Required: f.required, Value: f.to, Kind: f.kind, Set: f.set, Secret: f.masked != nil,
+			})
 		}
 		all = append(all, b)
 	}

@@ -48,6 +48,15 @@ func (c *converter) attribute(a *pluginv1.Attribute, v cty.Value, expr hcl.Expre
 	return out
 }
 
+// CheckValue returns an error if a plugin's attribute can't have a value.
+func CheckValue(a *pluginv1.Attribute, v cty.Value) error {
+	c := &converter{}
+	if c.attribute(a, v, nil, hcl.Range{}); len(c.wrong) > 0 {
+		return c.wrong[0].err
+	}
+	return nil
+}
+
 func (c *converter) value(t *pluginv1.Type, v cty.Value, expr hcl.Expression, at hcl.Range) any {
 	if v.IsNull() {
 		return c.fail(at, "must not be null; remove it instead")

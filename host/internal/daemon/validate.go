@@ -10,6 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // Validate checks the files that a configuration refers to, and starts each plugin to check its config block. It returns the number
@@ -21,7 +23,28 @@ func Validate(ctx context.Context, s *config.Settings) (warnings []string, check
 	}
 	local := s.Master != nil && s.Agent != nil
 	warnings, err = plugin.Check(ctx, plugin.Options{RequireChecksum: !local}, specs)
-	errs := []error{err}
+	more, wrong := checkFiles(s)
+	return append(warnings, more...), len(specs), errors.Join(err, wrong)
+}
+
+// CheckRevision says what going from one revision of the cluster's file to another would change for a master or an agent, or why the
+// daemon would refuse it. It starts no plugin.
+func CheckRevision(ctx context.Context, m *clusterfile.Member, from, to clusterfile.Revision) replica.SettingsCheck {
+	s, err := config.LoadAt(m.OwnFile, to)
+	if err != nil {
+		return clusterfile.Refusal(err)
+	}
+	check, err := m.Compare(from, to)
+	_, wrong := checkFiles(s)
+	if err = errors.Join(err, wrong, admin.CheckPrograms(ctx, s), CheckRuntime(s)); err != nil {
+		return clusterfile.Refusal(err)
+	}
+	return check
+}
+
+// checkFiles checks the keys, certificates and credentials that a configuration refers to, and that a running agent would accept it.
+func checkFiles(s *config.Settings) (warnings []string, _ error) {
+	var errs []error
 	check := func(b tlsconfig.Daemon) {
 		more, wrong := b.Check()
 		errs = append(append(errs, wrong...), checkAuthentication(b.Auth))
@@ -42,5 +65,5 @@ func Validate(ctx context.Context, s *config.Settings) (warnings []string, check
 			errs = append(errs, transport.Joiner(s.Agent, nil).Check())
 		}
 	}
-	return warnings, len(specs), errors.Join(errs...)
+	return warnings, errors.Join(errs...)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 
@@ -14,29 +15,75 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
+	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
 
 // ValidateOffline checks the plugins' config blocks against the lock file, without the plugins. It can't find errors
-// that only a plugin knows about, such as a policy that doesn't compile.
-func ValidateOffline(s *config.Settings) (checked int, err error) {
+// that only a plugin knows about, such as a policy that doesn't compile. A plugin whose version comes from the cluster's file
+// is checked against its signed statement instead.
+func ValidateOffline(ctx context.Context, s *config.Settings) (checked int, err error) {
 	specs, err := AllSpecs(s)
 	if err != nil {
 		return 0, err
 	}
 	var errs []error
 	for _, spec := range specs {
-		locked, err := s.Locked(spec.Kind, spec.Name)
-		if err != nil {
-			errs = append(errs, fmt.Errorf("%s: %w", spec, err))
-			continue
-		}
-		errs = append(errs, plugin.CheckOffline(spec, plugin.Description{
-			Name: locked.Name, Version: locked.Version, Kinds: []string{spec.Kind}, Services: locked.Services,
-			Capabilities: locked.Capabilities, Schema: locked.Schema, SHA256: locked.SHA256,
-		}))
+		errs = append(errs, checkSchema(ctx, s, spec))
 	}
 	return len(specs), errors.Join(errs...)
+}
+
+func checkSchema(ctx context.Context, s *config.Settings, spec plugin.Spec) error {
+	if spec.Source != nil && spec.Source.SignatureOnly {
+		return checkSigned(ctx, spec)
+	}
+	locked, err := s.Locked(spec.Kind, spec.Name)
+	if err != nil {
+		return fmt.Errorf("%s: %w", spec, err)
+	}
+	return plugin.CheckOffline(spec, plugin.Description{
+		Name: locked.Name, Version: locked.Version, Kinds: []string{spec.Kind}, Services: locked.Services,
+		Capabilities: locked.Capabilities, Schema: locked.Schema, SHA256: locked.SHA256,
+	})
+}
+
+// checkSigned checks a plugin against its vendor's signed statement, which must have a program for this machine.
+func checkSigned(ctx context.Context, spec plugin.Spec) error {
+	d, st, err := describeSigned(ctx, spec)
+	if err == nil {
+		_, err = st.Choose(artifact.Machine)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", spec, err)
+	}
+	return plugin.CheckOffline(spec, *d)
+}
+
+// CheckPrograms is like ValidateOffline, but also checks that this machine has or can fetch each plugin's program. It starts none.
+func CheckPrograms(ctx context.Context, s *config.Settings) error {
+	specs, err := AllSpecs(s)
+	errs := []error{err}
+	for _, spec := range specs {
+		errs = append(errs, checkProgram(ctx, s, spec))
+	}
+	return errors.Join(errs...)
+}
+
+func checkProgram(ctx context.Context, s *config.Settings, spec plugin.Spec) error {
+	if spec.Source != nil {
+		return checkSigned(ctx, spec)
+	}
+	binary, err := process.OpenBinary(spec.Binary, spec.SHA256)
+	if err != nil {
+		return fmt.Errorf("%s: %w", spec, err)
+	}
+	defer binary.Close()
+	if locked, _ := s.Locked(spec.Kind, spec.Name); locked.SHA256 != spec.SHA256 {
+		return nil // the block has a checksum of its own, and only the program knows its schema
+	}
+	return checkSchema(ctx, s, spec)
 }
 
 // Lock returns the descriptions of a configuration's plugins for the lock file. A plugin with a source is described by its vendor's
@@ -48,21 +95,54 @@ func Lock(ctx context.Context, s *config.Settings) (config.Lock, error) {
 	}
 	lock := config.Lock{Plugins: map[string]config.Locked{}}
 	for _, spec := range specs {
-		d, platforms, err := describe(ctx, spec)
-		if err == nil {
-			_, err = spec.Service(*d)
+		if spec.Source != nil && spec.Source.SignatureOnly {
+			continue
 		}
-		if err == nil {
-			err = config.CheckSchema(d.Schema)
-		}
-		if err != nil {
+		if lock.Plugins[config.LockKey(spec.Kind, spec.Name)], err = Describe(ctx, spec); err != nil {
 			return lock, fmt.Errorf("%s: %w", spec, err)
 		}
-		lock.Plugins[config.LockKey(spec.Kind, spec.Name)] = config.Locked{
-			SHA256: d.SHA256, Platforms: platforms, Name: d.Name, Version: d.Version, Services: d.Services, Capabilities: d.Capabilities, Schema: d.Schema,
+	}
+	return lock, addUnused(ctx, s, lock)
+}
+
+// addUnused locks the other plugins in plugin_dir if the daemon follows the cluster's file, which can name any of them later.
+func addUnused(ctx context.Context, s *config.Settings, lock config.Lock) error {
+	if m, err := clusterfile.MemberOf(s.Files[0]); m == nil {
+		return err
+	}
+	dir, err := orOwnFolder(pluginDir(s))
+	if err != nil {
+		return err
+	}
+	files, err := os.ReadDir(dir)
+	for _, file := range files {
+		kindName, name, _ := strings.Cut(strings.TrimSuffix(file.Name(), ".exe"), "-")
+		k, _ := kind.Find(kindName)
+		key, usable := config.LockKey(kindName, name), k.Master && s.Master != nil || k.Agent && s.Agent != nil
+		if _, done := lock.Plugins[key]; done || !usable || strings.Contains(name, ".") {
+			continue
+		}
+		// A program that fails here stays unlocked, which is reported when a configuration names it.
+		if locked, err := Describe(ctx, plugin.Spec{Kind: kindName, Name: name, Binary: filepath.Join(dir, file.Name())}); err == nil {
+			lock.Plugins[key] = locked
 		}
 	}
-	return lock, nil
+	return cmp.Or(err, ctx.Err())
+}
+
+// Describe returns a plugin's entry for a lock file.
+func Describe(ctx context.Context, spec plugin.Spec) (config.Locked, error) {
+	d, platforms, err := describe(ctx, spec)
+	if err == nil {
+		_, err = spec.Service(*d)
+	}
+	if err != nil {
+		return config.Locked{}, err
+	}
+	return config.Locked{
+		SHA256: d.SHA256, Platforms: platforms, Name: d.Name, Version: d.Version,
+		Services: d.Services, Capabilities: d.Capabilities, Schema: d.Schema,
+	}, config.CheckSchema(d.Schema)
 }
 
 // describe returns a plugin's description. If the plugin has a source, it also returns the checksum for each platform.
@@ -72,17 +152,25 @@ func describe(ctx context.Context, spec plugin.Spec) (d *plugin.Description, pla
 		return d, nil, err
 	}
 	spec.Source.Registry.DockerConfig = cmp.Or(spec.Source.Registry.DockerConfig, artifact.OwnCredentials())
+	d, st, err := describeSigned(ctx, spec)
+	if err != nil {
+		return nil, nil, err
+	}
+	return d, st.Platforms, nil
+}
+
+func describeSigned(ctx context.Context, spec plugin.Spec) (*plugin.Description, *artifact.Statement, error) {
 	st, err := spec.Source.Statement(ctx, spec.Version)
 	if err != nil {
 		return nil, nil, fmt.Errorf("fetch %w", err)
 	}
-	d = &plugin.Description{
+	d := &plugin.Description{
 		Name: st.Name, Version: st.Version, Kinds: st.Kinds, Services: st.Services, Capabilities: st.Capabilities, Schema: &pluginv1.Block{},
 	}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(st.Schema, d.Schema); err != nil {
 		return nil, nil, fmt.Errorf("read its schema: %w", err)
 	}
-	return d, st.Platforms, nil
+	return d, st, nil
 }
 
 // inspect asks a local program to describe itself. If we're root and the plugin's block has no checksum, the program

@@ -15,12 +15,9 @@ import (
 
 // Specs returns the specs of the configured plugins of the given kinds. dir is the plugins' folder, and defaults to this program's folder.
 func Specs(s *config.Settings, dir string, kinds ...string) ([]plugin.Spec, error) {
-	if dir == "" {
-		self, err := os.Executable()
-		if err != nil {
-			return nil, fmt.Errorf("find the folder with the plugins: %w; set plugin_dir", err)
-		}
-		dir = filepath.Dir(self)
+	dir, err := orOwnFolder(dir)
+	if err != nil {
+		return nil, err
 	}
 	var specs []plugin.Spec
 	for _, kind := range kinds {
@@ -63,12 +60,26 @@ func cgroupLimits(p config.Plugin) *cgroup.Limits {
 
 // AllSpecs returns all plugins in a configuration.
 func AllSpecs(s *config.Settings) ([]plugin.Spec, error) {
-	dir := ""
+	return Specs(s, pluginDir(s), kind.Names()...)
+}
+
+func pluginDir(s *config.Settings) string {
 	switch {
 	case s.Master != nil:
-		dir = s.Master.PluginDir
+		return s.Master.PluginDir
 	case s.Agent != nil:
-		dir = s.Agent.PluginDir
+		return s.Agent.PluginDir
 	}
-	return Specs(s, dir, kind.Names()...)
+	return ""
+}
+
+func orOwnFolder(dir string) (string, error) {
+	if dir != "" {
+		return dir, nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return "", fmt.Errorf("find the folder with the plugins: %w; set plugin_dir", err)
+	}
+	return filepath.Dir(self), nil
 }
