@@ -15,6 +15,8 @@ type SettingsReport struct {
 	Check *SettingsCheck `json:"check,omitempty"`
 	// Overridden lists the settings of the cluster's file that the machine's own file overrides.
 	Overridden []string `json:"overridden,omitempty"`
+	// Unadopted is set if the daemon lacks the release's defaults, because its own file is from an earlier release.
+	Unadopted bool `json:"unadopted,omitempty"`
 }
 
 // SettingsFailure says why a daemon has refused a revision, or has gone back from it.

@@ -105,6 +105,7 @@ func daemonTable(daemons []fleet.DaemonStatus) string {
 	alike := map[fleet.DaemonSetup][]string{}
 	for _, d := range daemons {
 		if d.Kind == fleet.AgentKind {
+			d.Settings = nil // each agent has its own report
 			alike[d.DaemonSetup] = append(alike[d.DaemonSetup], d.Name)
 		} else {
 			row(d.Kind, d.DaemonSetup, d.Name)

@@ -44,6 +44,10 @@ type clusterStatus struct {
 	SilentAgents []string `json:"silent_agents"`
 	// Warnings don't make the cluster unhealthy.
 	Warnings []string `json:"warnings"`
+	// Notes are about what an operator may have intended, or could improve.
+	Notes []string `json:"notes,omitempty"`
+	// ClusterFile is nil if no daemon follows the cluster's file, or the user may not read it.
+	ClusterFile *fileStatus `json:"cluster_file,omitempty"`
 	// Daemons are the masters, job schedulers and connected agents that the user may see.
 	Daemons []fleet.DaemonStatus `json:"daemons"`
 
@@ -63,6 +67,9 @@ instance now. A drained or deactivated agent is a warning. Administrators also s
 It also shows each daemon's version, and the revisions of its policies, teams and logins. Differences between them are problems, except
 for other versions and for agents with their own logins, which are warnings. Only administrators see the job schedulers. It's a problem if the
 cluster lists job schedulers and none of them answers, if they have no leader, or if their leader can't run jobs.
+
+Administrators see the daemons that differ from the cluster's file. It's a problem if one is behind, has gone back or is in a trial,
+or if a rollout is unfinished. Settings that a machine's own file overrides get a note.
 
 The exit code is 1 if the cluster isn't healthy, except with --watch or --leader.`,
 		Example: "  mezzo status\n  mezzo status --watch\n  mezzo status --leader      # only the leading master's address",
@@ -102,7 +109,8 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 	if err := reading.Wait(); err != nil {
 		return err
 	}
-	s.Version, s.Daemons = masters.Version, revisions.Daemons
+	s.Version, s.Daemons, s.ClusterFile = masters.Version, revisions.Daemons, revisions.ClusterFile
+	s.Notes = s.ClusterFile.describe(overridden, unadopted)
 	s.noteSilent(agents)
 	s.Problems = append(s.Problems, slices.Concat(services.Problems, masters.Problems, revisions.Problems)...)
 	s.Warnings = append(s.Warnings, slices.Concat(masters.Warnings, revisions.Warnings)...)
@@ -147,8 +155,12 @@ func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client) err
 			return err
 		}
 		s.Daemons = append(machines, schedulers...)
+		file, err := readFile(ctx, c, s.Daemons)
+		if err != nil {
+			return err
+		}
 		problems, warnings := drift(s.Daemons)
-		problems = slices.Concat(down, problems)
+		s.ClusterFile, problems, warnings = file, slices.Concat(down, problems, file.problems()), append(warnings, file.describe(apart)...)
 		if len(problems) == 0 || time.Since(began) >= settleTime {
 			s.Problems, s.Warnings = append(s.Problems, problems...), append(s.Warnings, slices.Concat(silent, warnings)...)
 			return nil
@@ -255,10 +267,16 @@ func (s *clusterStatus) rows() cli.Rows {
 	for _, w := range s.Warnings {
 		r.Fact("Warning", w)
 	}
+	for _, n := range s.Notes {
+		r.Fact("Note", n)
+	}
 	if len(s.unknownAgents) > 0 {
 		r.Fact("Unknown", "the plugins of "+cli.SomeOf(s.unknownAgents)+", which didn't answer (see `mezzo plugin list --all`)")
 	}
 	r.Fact("Leader", s.Leader+", version "+s.Version)
+	if s.ClusterFile != nil && s.ClusterFile.Revision > 0 {
+		r.Fact("Settings", fmt.Sprintf("revision %d of the cluster's file", s.ClusterFile.Revision))
+	}
 	r.Fact("Agents", countsText(s.Agents))
 	r.Fact("Frameworks", countsText(s.Frameworks))
 	r.Fact("Tasks", countsText(s.Tasks))

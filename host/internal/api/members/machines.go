@@ -50,15 +50,15 @@ type AgentRevisions struct {
 	Revisions *replica.Revisions `json:"revisions,omitempty"`
 }
 
-func (m Machines) agents(context.Context, auth.Principal) (any, error) {
+func (m Machines) agents(ctx context.Context, who auth.Principal) (any, error) {
 	state, _ := m.Leading()
 	if state == nil {
 		return nil, ErrNotLeading
 	}
-	all := []AgentRevisions{}
+	all, visible := []AgentRevisions{}, m.revisionsFor(ctx, who)
 	for a := range state.Agents() {
 		if a.Connected {
-			all = append(all, AgentRevisions{ID: a.ID, Hostname: a.Hostname, Port: a.Port, Version: a.Version, Revisions: m.Revisions(a)})
+			all = append(all, AgentRevisions{ID: a.ID, Hostname: a.Hostname, Port: a.Port, Version: a.Version, Revisions: visible(m.Revisions(a))})
 		}
 	}
 	return all, nil

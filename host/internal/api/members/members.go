@@ -24,6 +24,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -91,15 +92,34 @@ func (a *API) list(w http.ResponseWriter, r *http.Request, who auth.Principal) e
 	if !a.Store.IsMember() {
 		return endpoint.Unavailable(time.Second, "%s", NotMember(a.Conf))
 	}
-	answer := a.read(mastersPath, func(ctx context.Context, _ auth.Principal) (any, error) {
+	answer := a.read(mastersPath, func(ctx context.Context, who auth.Principal) (any, error) {
 		rested := time.After(surveyTime)
 		defer func() { <-rested }()
-		return a.Store.Members(ctx), nil
+		members, visible := a.Store.Members(ctx), a.revisionsFor(ctx, who)
+		for i := range members {
+			members[i].Revisions = visible(members[i].Revisions)
+		}
+		return members, nil
 	})
 	if a.Leader().Address != "" {
 		answer = endpoint.LeaderOnly(a, answer)
 	}
 	return answer(w, r, who)
+}
+
+// revisionsFor returns a function that removes a daemon's report on the cluster's file, unless a principal may read that file.
+// A report has values of settings, and errors that quote the machine's own file.
+func (a *API) revisionsFor(ctx context.Context, who auth.Principal) func(*replica.Revisions) *replica.Revisions {
+	file := &auth.Endpoint{Path: replica.Path + "/" + replica.ClusterFile.String(), Method: http.MethodPost}
+	allowed, err := a.Control.Sees(ctx, who, authorizer.GetEndpointWithPath, file)
+	return func(r *replica.Revisions) *replica.Revisions {
+		if r == nil || allowed && err == nil {
+			return r
+		}
+		public := *r
+		public.Settings = nil
+		return &public
+	}
 }
 
 // read returns a handler that authorizes a read and responds with JSON.

@@ -4,6 +4,7 @@ import { useLive } from '../live.js';
 import { Ago, Capacity, Card, Facts, Head, Notice, Waiting, tone, useNow } from '../parts.js';
 import { link } from '../route.js';
 import { Table } from '../table.js';
+import { useFileDifferences } from './clusterfile.js';
 import { FirstQuotas } from './quota.js';
 import { Shares } from './roles.js';
 import { noTasks, taskColumns } from './tasks.js';
@@ -34,10 +35,13 @@ function problems(data, session, quotas, now) {
 }
 
 function Problems({ data, session, quotas }) {
-  const all = problems(data, session, quotas, useNow(30_000));
-  if (!all.length) return html`<${Notice} tone="good"><b>Nothing needs your attention.</b><//>`;
-  return html`<div class="problems">${all.map(([tone, headline, meaning, href]) => html`
-    <${Notice} tone=${tone}><a href=${href}>${headline}</a> ${meaning}<//>`)}</div>`;
+  const differences = useFileDifferences(), isNote = ([tone]) => tone === 'note';
+  const all = [...differences.filter(d => !isNote(d)), ...problems(data, session, quotas, useNow(30_000))];
+  return html`<div class="problems">
+    ${!all.length && html`<${Notice} tone="good"><b>Nothing needs your attention.</b><//>`}
+    ${[...all, ...differences.filter(isNote)].map(([tone, headline, meaning, href]) => html`
+      <${Notice} tone=${tone === 'note' ? 'busy' : tone}>${href ? html`<a href=${href}>${headline}</a>` : html`<b>${headline}</b>`} ${meaning}<//>`)}
+  </div>`;
 }
 
 // counts shows how many objects are in each state.
