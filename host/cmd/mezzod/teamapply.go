@@ -119,11 +119,8 @@ func (t *teamChange) run(cmd *cobra.Command, c *teamCluster, plan *teamfile.Plan
 	if t.o.Output == "json" {
 		out = cmd.ErrOrStderr()
 	}
-	readers := c.findReaders(ctx)
-	readers.warn(plan)
-	c.warnOfRunningTasks(ctx, t.o, plan)
-	showTeamPlan(out, plan)
-	if err := t.check(cmd, c, readers, plan); err != nil {
+	readers, err := t.review(cmd, out, c, plan)
+	if err != nil {
 		return err
 	}
 	switch {
@@ -139,18 +136,35 @@ func (t *teamChange) run(cmd *cobra.Command, c *teamCluster, plan *teamfile.Plan
 			return err
 		}
 	}
-	revision, err := c.apply(ctx, plan, t.force)
+	notes, err := t.apply(ctx, c, readers, plan)
 	if err != nil {
 		return err
 	}
-	notes := []string{"Applied."}
+	return t.o.Print(cmd.OutOrStdout(), cli.Rows{Notes: append([]string{"Applied."}, notes...), Value: teamResult{plan, true}})
+}
+
+// review shows a plan with its warnings, and returns an error if it must not be applied.
+func (t *teamChange) review(cmd *cobra.Command, out io.Writer, c *teamCluster, plan *teamfile.Plan) (*teamReaders, error) {
+	readers := c.findReaders(cmd.Context())
+	readers.warn(plan)
+	c.warnOfRunningTasks(cmd.Context(), t.o, plan)
+	showTeamPlan(out, plan)
+	return readers, t.check(cmd, c, readers, plan)
+}
+
+// apply carries out a plan, and waits for the job schedulers. It returns what the user should know.
+func (t *teamChange) apply(ctx context.Context, c *teamCluster, readers *teamReaders, plan *teamfile.Plan) (notes []string, _ error) {
+	revision, err := c.apply(ctx, plan, t.force)
+	if err != nil {
+		return nil, err
+	}
 	if late := readers.await(ctx, revision); len(late) > 0 {
 		notes = append(notes, "These job schedulers don't have the change yet, so check their logs: "+display.List(late))
 	}
 	if plan.AddsNeighbor() {
 		notes = append(notes, "Several teams share this cluster. To see whether it keeps them apart, run `mezzo doctor --security`.")
 	}
-	return t.o.Print(cmd.OutOrStdout(), cli.Rows{Notes: notes, Value: teamResult{plan, true}})
+	return notes, nil
 }
 
 func showTeamPlan(out io.Writer, plan *teamfile.Plan) {

@@ -26,6 +26,8 @@ var (
 	Schedulers = document.Key{Owner: document.Host, Name: "schedulers"}
 	// ClusterFile has the settings and plugins of all machines. Every daemon can read it, so it has no secrets.
 	ClusterFile = document.Key{Owner: document.Host, Name: "cluster"}
+	// ClusterHistory has the earlier revisions of the cluster's file. It stays on the masters, and only commands read it.
+	ClusterHistory = document.Key{Owner: document.Host, Name: "cluster-history"}
 )
 
 // ErrNoLeader means that a change can't reach the leading master now. It may succeed later.

@@ -38,6 +38,11 @@ func Parse(name string, source []byte, in hclfile.Inputs) (*File, error) {
 	if problems.HasErrors() {
 		return nil, errorOf(name, problems)
 	}
+	return Decode(name, body, in)
+}
+
+// Decode is like Parse, for a file whose syntax has been parsed.
+func Decode(name string, body hcl.Body, in hclfile.Inputs) (*File, error) {
 	scope, rest, problems := hclfile.Evaluate(body, in, hclfile.Options{Flag: "--var"})
 	if problems.HasErrors() {
 		return nil, errorOf(name, problems)

@@ -75,6 +75,8 @@ type About struct {
 	ReachesMasters bool `json:"reaches_masters,omitempty"`
 	// CannotRun says why the scheduler can't run jobs, or couldn't if it were the leader.
 	CannotRun string `json:"cannot_run,omitempty"`
+	// Settings is nil for a scheduler that doesn't follow the cluster's file.
+	Settings *replica.SettingsReport `json:"settings,omitempty"`
 }
 
 // Client calls the schedulers. Listing the members requires the credentials of an administrator or of team.Scheduler.

@@ -1,0 +1,58 @@
+// Package rollout moves the machines of a cluster to a revision of the cluster's file, a few at a time, and puts them back if one
+// fails. All progress is in the shared documents, so running a command again continues it. Only mezzod's commands import it.
+package rollout
+
+import (
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client/fleet"
+)
+
+// Machine is a machine that follows the cluster's file.
+type Machine struct {
+	// ID is the machine's name in assignments. Host is the name that patterns are compared with.
+	ID, Host string
+	// Daemons are those that answered. Their Settings aren't nil.
+	Daemons []fleet.DaemonStatus
+
+	// problems are those that its master and its job scheduler had.
+	problems []string
+}
+
+// Daemon returns the machine's daemon of a kind, or nil if it has none.
+func (m *Machine) Daemon(kind string) *fleet.DaemonStatus {
+	if i := slices.IndexFunc(m.Daemons, func(d fleet.DaemonStatus) bool { return d.Kind == kind }); i >= 0 {
+		return &m.Daemons[i]
+	}
+	return nil
+}
+
+// String returns the host name and the ID, since several machines may have the same host name.
+func (m *Machine) String() string { return m.Host + " (" + m.ID + ")" }
+
+// votes reports whether the machine is part of the masters' or the job schedulers' quorum.
+func (m *Machine) votes() bool {
+	return m.Daemon(fleet.MasterKind) != nil || m.Daemon(fleet.SchedulerKind) != nil
+}
+
+func (m *Machine) leads() bool {
+	master := m.Daemon(fleet.MasterKind)
+	return master != nil && master.Leader
+}
+
+func namesOf(machines []*Machine) (names []string) {
+	for _, m := range machines {
+		names = append(names, m.String())
+	}
+	return names
+}
+
+func listOf(machines []*Machine) string { return cli.SomeOf(namesOf(machines)) }
+
+func idsOf(machines []*Machine) (ids []string) {
+	for _, m := range machines {
+		ids = append(ids, m.ID)
+	}
+	return ids
+}
