@@ -60,6 +60,8 @@ func TestInitJoinAndLeave(t *testing.T) {
 		s.expect(s.on(number, "pgrep -x sleep"), task, 1)
 	}
 
+	s.applyGoodAndBadFile()
+
 	for number := 3; number >= 2; number-- {
 		s.on(number, "mezzo cluster leave --yes")
 		expectUnits(number, off, off, off)
@@ -72,4 +74,26 @@ func TestInitJoinAndLeave(t *testing.T) {
 	join(2, "--uses 1")
 	expectUnits(2, off, off, on)
 	s.on(1, "mezzo wait --agents 2")
+}
+
+// applyGoodAndBadFile checks that systemd restarts the daemons of three machines with the cluster's file, and that an agent
+// that doesn't start goes back by itself. The task on each machine must outlive both.
+func (s *site) applyGoodAndBadFile() {
+	s.t.Helper()
+	const (
+		apply = "printf '%s' | mezzo cluster apply - --yes --healthy-for 2s 2>&1"
+		good  = `machines "all" {\nmaster { cluster = "renamed" }\nagent { executor_environment_variables = { MARK = "good" } }\n}\n`
+		bad   = `machines "bad" {\nhosts = ["second"]\nplugin "logger" "otlp" {\nconfig { endpoint = "nonsense" }\n}\n}\n`
+	)
+	var tasks []string
+	for number := 1; number <= 3; number++ {
+		tasks = append(tasks, s.on(number, "pgrep -x sleep"))
+	}
+	s.on(1, fmt.Sprintf(apply, good))
+	s.expect(s.on(1, fmt.Sprintf(apply, strings.Replace(good, `"good"`, `"bad"`, 1)+bad)+" || true"), "are back at revision 1", 1)
+	for i, host := range []string{"first", "second", "third"} {
+		s.expect(s.on(1, "mezzo run --constraint hostname="+host+" -- printenv MARK"), `(?m)^good$`, 1)
+		s.expect(s.on(i+1, "pgrep -x sleep"), tasks[i], 1)
+	}
+	s.await("ssh -F ~/.ssh/config 10.0.0.1 mezzo status")
 }

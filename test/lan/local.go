@@ -41,7 +41,7 @@ func RunLocal(t testing.TB, without []string, script string, want ...string) str
 	t.Helper()
 	bin := t.TempDir()
 	programs := strings.Fields(`mezzo mezzod mezzo-init mezzo-fetch mezzo-jobs allocator-drf authorizer-opa hook-cluster volume-local
-		isolator-linux isolator-cgroups isolator-cni isolator-cluster isolator-disk`)
+		isolator-linux isolator-cgroups isolator-cni isolator-cluster isolator-disk hook-site`)
 	for _, name := range slices.DeleteFunc(programs, func(name string) bool { return slices.Contains(without, name) }) {
 		from := filepath.Join(cluster.Suite.Bin, name)
 		if os.Link(from, filepath.Join(bin, name)) == nil {

@@ -20,6 +20,7 @@ const (
 	rowsLast       rule = "no committed row is lost, and a volume never has two writers or starts empty"
 	copiesExact    rule = "a volume's files come through each move, backup and restore, and a pushed image runs as it was sent"
 	releasesWhole  rule = "once a deployment has ended, every instance runs the current release, and no deployment kills a migration"
+	settingsHold   rule = "all machines end up with one confirmed revision of the cluster's file, and none keeps a bad one"
 	runsCount      rule = "nothing runs more often than it should, and every index of an array succeeds"
 	teamsApart     rule = "no team reaches the other's containers"
 	networksHold   rule = "no job reaches into or out of a preview, or across private networks"
@@ -48,6 +49,8 @@ type game struct {
 
 	workloads []workload
 	database  *database
+	// settings is nil in short games.
+	settings *settings
 	// records handles the HTTP requests in which tasks report what they do.
 	records *http.ServeMux
 	// sicknesses are the periods with a single fault that affected at most one machine. harms are the periods in which a fault
@@ -111,6 +114,12 @@ func (g *game) addCopies() {
 // addReleases adds the workload for the rule releasesWhole. Short games leave it out.
 func (g *game) addReleases() {
 	g.workloads = append(g.workloads, &afterUpgrade{game: g, workload: &releases{game: g, project: &project{game: g}}})
+}
+
+// addSettings adds the workload for the rule settingsHold. Short games leave it out.
+func (g *game) addSettings() {
+	g.settings = &settings{game: g}
+	g.workloads = append(g.workloads, g.settings)
 }
 
 // breach reports that a rule was broken. The same report counts only once.

@@ -23,8 +23,8 @@ var (
 	reports = flag.String("reports", "", "a `folder` for the timeline and the daemons' logs; without it, only a failure keeps them")
 )
 
-// longGame is the least length of a game that also releases a project, pushes images, copies a volume, and ends by replacing a master.
-// That takes minutes, and needs restic.
+// longGame is the least length of a game that also releases a project, pushes images, copies a volume, applies the cluster's file,
+// and ends by replacing a master. That takes minutes, and needs restic.
 const longGame = 30 * time.Second
 
 func TestMain(m *testing.M) {
@@ -43,6 +43,7 @@ func TestNemesis(t *testing.T) {
 	if d.replacement = d.length >= longGame; d.replacement {
 		g.addCopies()
 		g.addReleases()
+		g.addSettings()
 	}
 	g.play(d.deal)
 	for r, breaches := range g.broken {

@@ -43,8 +43,10 @@ func (g *game) play(next func() round) {
 		return
 	}
 	for r := next(); r != nil; r = next() {
+		awaitRollout := g.settings.accompany(r)
 		g.longRounds = append(g.longRounds, sickness{period{g.now() + longRound, forever}, 0})
 		g.strike(r)
+		awaitRollout()
 		repaired = g.now()
 		g.announceRepair()
 		if !g.awaitStrength(repaired) {
