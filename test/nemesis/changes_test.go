@@ -19,7 +19,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/apiserver"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/host/hosttest"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
@@ -148,7 +148,7 @@ func valueIn(text string) (value int64) {
 // swapJob changes a job with compare-and-swap. A plain read isn't a valid check, because a leader that has just been
 // replaced may answer it with stale data. The same goes for shared documents.
 func (c *changes) swapJob(ctx context.Context) error {
-	var file api.JobFile
+	var file apiserver.JobFile
 	if err := c.members[lab].get(ctx, c.anyScheduler(), "/v1/file/note", &file); err != nil && !leader.IsStatus(err, http.StatusNotFound) {
 		return err
 	}
