@@ -3,7 +3,7 @@ package authorizer
 import "slices"
 
 // Action is what a subject wants to do. The names are Mesos's, except for kill_task and those about local
-// volumes, plugins, jobs, identities and the network cluster, which Mesos doesn't have.
+// volumes, plugins, settings, jobs, identities and the network cluster, which Mesos doesn't have.
 type Action string
 
 // The actions.
@@ -68,6 +68,7 @@ const (
 	ReadLocalVolume              Action = "read_local_volume"
 	WriteLocalVolume             Action = "write_local_volume"
 	ChangePluginVersion          Action = "change_plugin_version"
+	ChangeCluster                Action = "change_cluster"
 	IssueIdentity                Action = "issue_identity"
 	ExposePort                   Action = "expose_port"
 	RunFrontDoor                 Action = "run_front_door"
@@ -176,6 +177,8 @@ var actions = []ActionInfo{
 	{WriteLocalVolume, LocalVolumeKind, "make or rename a local volume: /volumes/import, /volumes/repack, " +
 		"the copy of /volumes/snapshot, and both names of /volumes/rename and /volumes/capture"},
 	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version. The caller must also be allowed to POST /plugins/reload. A rollout needs it for the old version, too"},
+	{ChangeCluster, SettingKind, "change the cluster's file, which can run any program as root on every machine; one object for each " +
+		"setting that changes. The caller must also be allowed to POST /documents/mezzo/cluster"},
 	{IssueIdentity, IdentityKind, "give a task a token for an audience; the subject is its framework's principal"},
 	{ExposePort, TaskKind, "open a task's ports to other principals; asked after run_task, if the task has the network label mezzo.expose"},
 	{RunFrontDoor, TaskKind, "launch a front door, which reaches the routed ports of all teams; asked after run_task, if the task has the network label mezzo.front_door"},

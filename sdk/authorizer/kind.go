@@ -20,6 +20,7 @@ const (
 	ClusterKind          Kind = "cluster"
 	LocalVolumeKind      Kind = "local_volume"
 	PluginKind           Kind = "plugin"
+	SettingKind          Kind = "setting"
 	IdentityKind         Kind = "identity"
 	JobKind              Kind = "job"
 	SecretKind           Kind = "secret"
@@ -193,6 +194,18 @@ var kinds = []KindInfo{
 		text("name", "its name in the agent's configuration"),
 		text("version", "the version to run"),
 		text("agent_id", "the agent it is on"),
+	}},
+	{SettingKind, "a change of one setting in the cluster's file; each write also has one object without fields", []FieldInfo{
+		text("path", "the setting's name, such as agent.attributes.pool or plugin.logger.otlp.config.endpoint"),
+		text("block", "the name of its machines block; not set for what is outside of those"),
+		texts("hosts", "that block's patterns for host names; not set if the block is for all machines"),
+		text("daemon", "master, agent or scheduler; not set if the path isn't a daemon's setting"),
+		text("old", "its expression before the change; not set if it's added"),
+		text("new", "its expression after the change; not set if it's removed"),
+		{Name: "computed", Type: FieldBool, Doc: "true if the new expression is more than plain values, as with file(), env() or a local; " +
+			"otherwise not set"},
+		text("value", "the new value, if that's a plain string"),
+		texts("machines", "the machines that get the change in this step of a rollout, as ADDRESS:PORT; not set if it's for all"),
 	}},
 	{IdentityKind, "a token that proves who a task is", []FieldInfo{
 		text("audience", "the service that the token is for"),

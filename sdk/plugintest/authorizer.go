@@ -78,12 +78,13 @@ func (p *authorizerPlugin) filter(s authorizer.Subject, a authorizer.Action) aut
 	return answer
 }
 
-// actions returns those that the plugin must decide about. It may refuse the ones about local volumes, plugins, identities, jobs and
-// the network as unknown, because the first release of the contract didn't have them.
+// actions returns those that the plugin must decide about. It may refuse the ones about local volumes, plugins, settings, identities,
+// jobs and the network as unknown, because the first release of the contract didn't have them.
 func (p *authorizerPlugin) actions() []authorizer.ActionInfo {
 	return slices.DeleteFunc(authorizer.Actions(), func(a authorizer.ActionInfo) bool {
 		if a.Object != authorizer.LocalVolumeKind && a.Object != authorizer.PluginKind && a.Object != authorizer.IdentityKind &&
-			!a.Object.OfScheduler() && a.Action != authorizer.ExposePort && a.Action != authorizer.RunFrontDoor {
+			a.Object != authorizer.SettingKind && !a.Object.OfScheduler() &&
+			a.Action != authorizer.ExposePort && a.Action != authorizer.RunFrontDoor {
 			return false
 		}
 		ctx, cancel := p.bench.call()

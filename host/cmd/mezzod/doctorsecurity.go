@@ -41,13 +41,16 @@ func checkSecurity(ctx context.Context, o *cli.Options) ([]doctor.Finding, error
 	return doctor.Security(cluster), nil
 }
 
-// readRights reads the teams, quotas, refused tasks and join tokens into the given doctor.Cluster.
+// readRights reads the teams, policies, quotas, refused tasks and join tokens into the given doctor.Cluster.
 func readRights(ctx context.Context, o *cli.Options, c *client.Client, cluster *doctor.Cluster) (err error) {
 	teams := teamCluster{documents: replica.Client{Masters: c.Client}, api: c}
 	if err := teams.read(ctx); err != nil {
 		return err
 	}
 	cluster.Teams = teams.Teams
+	if cluster.Policies, err = policy.Stored(ctx, teams.documents); err != nil {
+		return fmt.Errorf("read the policies: %w", err)
+	}
 	cluster.RefusedTasks, cluster.TasksErr = policy.RefusedTasks(ctx, o, teams.documents, teams.Teams)
 	for role, quota := range teams.Quotas {
 		if len(quota.Limit) > 0 {

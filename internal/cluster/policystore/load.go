@@ -5,11 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -107,6 +109,18 @@ func (s State) Previous() (Push, error) {
 func (s State) Keys() []document.Key {
 	next := Push{Number: s.nextNumber()}
 	return []document.Key{s.Authorizer.Key(), s.Authorizer.historyKey(), s.Authorizer.filesKey(next)}
+}
+
+// Endpoints returns the policy objects of the requests that it takes to change the policies and the teams.
+func (s State) Endpoints() []authorizer.Object {
+	endpoint := func(method, path string) authorizer.Object {
+		return authorizer.Object{Kind: authorizer.EndpointKind, Fields: map[string]any{"method": method, "path": path}}
+	}
+	needed := []authorizer.Object{endpoint(http.MethodGet, "/plugins"), endpoint(http.MethodGet, replica.Path)}
+	for _, key := range append(s.Keys(), replica.Teams) {
+		needed = append(needed, endpoint(http.MethodPost, replica.Path+"/"+key.String()))
+	}
+	return needed
 }
 
 func (s State) nextNumber() int {

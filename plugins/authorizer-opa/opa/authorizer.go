@@ -51,6 +51,7 @@ type Authorizer struct {
 	decisions *decisionlog.Log
 	shadow    *shadow
 	replaying atomic.Pointer[comparer]
+	updater   updater
 
 	// switching is held while the active policy is chosen and compiled.
 	switching sync.Mutex
@@ -59,6 +60,8 @@ type Authorizer struct {
 	pushed *candidate
 	// documents is nil until the first update.
 	documents document.Set
+	// arrived is closed and replaced when the documents change.
+	arrived chan struct{}
 	// loggedTeams is the revision of the teams that the log has named last.
 	loggedTeams string
 
@@ -80,6 +83,7 @@ func New(ctx context.Context, h sdk.Host, c Config) (_ *Authorizer, err error) {
 	a := &Authorizer{
 		config: c, name: h.Instance, dataDir: h.DataDir, toolsOnly: h.ToolsOnly, log: h.Logger, done: make(chan struct{}), changed: make(chan struct{}),
 	}
+	a.updater.writer, a.arrived = h.Documents, make(chan struct{})
 	start, source := a.startFiles, "policies"
 	switch {
 	case h.ToolsOnly:
@@ -158,6 +162,8 @@ func (a *Authorizer) startWithoutPolicies(context.Context, sdk.Host) (follow fun
 
 // Close stops looking for changes, and completes the decision log.
 func (a *Authorizer) Close() error {
+	a.UpdateRights(document.Rights{})
+	a.updater.running.Wait()
 	a.stop()
 	<-a.done
 	a.shadow.close()

@@ -57,6 +57,9 @@ func (p *policy) decideOn(ctx context.Context, subject *ast.Term, action authori
 	if action == authorizer.ExportVolume {
 		return p.decideExport(ctx, subject, o, opts...)
 	}
+	if action == authorizer.ChangeCluster {
+		return p.decideClusterChange(ctx, subject, o, opts...)
+	}
 	r, err := p.evaluate(ctx, subject, action, o, opts...)
 	if err != nil {
 		return authorizer.Decision{}, err

@@ -44,7 +44,7 @@ func (p *policy) predicate(ctx context.Context, s authorizer.Subject, name autho
 	answer := authorizer.FilterAnswer{Revision: p.revision, ValidUntil: p.validUntil()}
 	left, err := p.partial(ctx, s, name, kindOf(name))
 	var panicked *panicError
-	if err != nil && !errors.As(err, &panicked) && !errors.Is(err, errExcused) && !errors.Is(err, errExport) {
+	if err != nil && !errors.As(err, &panicked) && !errors.Is(err, errExcused) && !errors.Is(err, errExport) && !errors.Is(err, errCatchAll) {
 		return answer, nil, fmt.Errorf("filter %s: %w", name, err)
 	}
 	if err == nil {
@@ -72,6 +72,9 @@ func (p *policy) partial(ctx context.Context, s authorizer.Subject, name authori
 	}()
 	if name == authorizer.ExportVolume {
 		return nil, errExport
+	}
+	if name == authorizer.ChangeCluster {
+		return nil, errCatchAll
 	}
 	if p.byMembership(kind) && len(p.excused(ctx, subjectTerm(s), name)) > 0 {
 		return nil, errExcused

@@ -25,7 +25,7 @@ type needs struct {
 func (p *policy) needsOf(action authorizer.Action) (n needs) {
 	// Skip nothing if Rego's `with` might change the action, or if the rules of other actions apply too.
 	skip := func(r *ast.Rule) bool {
-		return p.inexact == nil && action != authorizer.ExportVolume && excludes(r, action)
+		return p.inexact == nil && action != authorizer.ExportVolume && action != authorizer.ChangeCluster && excludes(r, action)
 	}
 	all := reachable(p.compiler, entryRules(p.compiler, p.entry), skip)
 	if n.input = inputPaths(all); action == authorizer.GetEndpointWithPath && overlaps(n.input, "access") {

@@ -15,7 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
-var _ document.Reader = (*Authorizer)(nil)
+var _ document.Author = (*Authorizer)(nil)
 
 // errNotPushed is reported while an authorizer is waiting for its first shared policies.
 var errNotPushed = errors.New("no shared policies have arrived from the masters yet; they arrive once this machine has joined its cluster. " +
@@ -31,6 +31,8 @@ func (a *Authorizer) UpdateDocuments(ctx context.Context, u document.Update) err
 	key := document.Key{Owner: a.name, Name: policyset.Document}
 	before := a.documents[key]
 	a.documents.Apply(u)
+	close(a.arrived)
+	a.arrived = make(chan struct{})
 	switch now := a.documents[key]; {
 	case now.Version == 0 || !a.config.takesPushes():
 		a.pushed = nil

@@ -111,6 +111,8 @@ func values(field string) (enum, examples []string) {
 		enum = []string{authorizer.MembershipAdmin, authorizer.MembershipMember, authorizer.MembershipBalancer, authorizer.MembershipMonitor}
 	case "upload":
 		enum = []string{"image", "folder"}
+	case "daemon":
+		enum = []string{"master", "agent", "scheduler"}
 	case "resize":
 		enum = []string{"grow", "shrink"}
 	case "method":

@@ -26,6 +26,8 @@ type Cluster struct {
 	Teams   team.Document
 	Limited []string
 	Tokens  []bootstrap.TokenStatus
+	// Policies has no files unless the masters use shared policies.
+	Policies policystore.State
 	// RefusedTasks describes the running tasks that the policies wouldn't allow now. TasksErr is set if the tasks
 	// couldn't be checked.
 	RefusedTasks []string
@@ -98,28 +100,16 @@ func checkLogins(c Cluster) (found []Finding) {
 	return orOK(found, "the master and the agents use TLS, and ask for a login")
 }
 
-// pushShipped is a shell command that copies Mezzo's shipped rules into a cluster's shared policies. The command shows
-// the changes and asks for confirmation.
-const pushShipped = "mezzo policy pull policies && cp /usr/share/mezzo/configs/policies/*.rego policies && mezzo policy push policies"
-
-func checkPolicies(c Cluster) (found []Finding) {
+func checkPolicies(c Cluster) []Finding {
 	without := namesOf(append([]Daemon{c.Master}, c.Agents...), func(d Daemon) bool { return d.plugin("authorizer", "") == nil })
 	if len(without) > 0 {
 		const problem = `on %s: whoever signs in may do everything; add plugin "authorizer" "opa" (see docs/policies.md)`
 		return []Finding{failure("", problem, list(without))}
 	}
-	shipped, err := policystore.Shipped()
-	if err != nil {
-		return []Finding{failure("", "%v", err)}
+	if uses := c.Master.plugin("authorizer", "").Policies; uses == nil || !uses.Shared || c.Policies.Files == nil {
+		return []Finding{warning("", "the policies are each machine's own, so check them yourself; see docs/move-to-shared.md")}
 	}
-	const advice = "the policies aren't this release's; that's fine if you have changed them, and have its new rules too"
-	switch uses := c.Master.plugin("authorizer", "").Policies; {
-	case uses == nil || !uses.Shared:
-		found = append(found, warning("", "the policies are each machine's own, so check them yourself; see docs/move-to-shared.md"))
-	case uses.Revision != shipped.Revision():
-		found = append(found, warning(pushShipped, advice))
-	}
-	return orOK(found, "the cluster has this release's policies")
+	return checkShipped(c.Policies)
 }
 
 // longToken is how long a token may stay valid without a warning. A token from `mezzo cluster token` lasts a day.

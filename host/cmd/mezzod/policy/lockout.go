@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -24,24 +23,17 @@ var errLockOut = errors.New("this would lock you out")
 
 // checkLockOut returns errLockOut if the policies loaded in t wouldn't let the caller change policies and teams.
 func (c *policyCluster) checkLockOut(ctx context.Context, t *policytools.Tools, who client.Identity) error {
-	needed := [][2]string{{http.MethodGet, "/plugins"}, {http.MethodGet, replica.Path}}
-	for _, key := range append(c.Keys(), replica.Teams) {
-		needed = append(needed, [2]string{http.MethodPost, replica.Path + "/" + key.String()})
-	}
-	r := contract.Request{Action: contract.GetEndpointWithPath, Subject: contract.Subject{
+	r := contract.Request{Action: contract.GetEndpointWithPath, Objects: c.Endpoints(), Subject: contract.Subject{
 		Principal: who.Principal, Groups: who.Groups, Claims: who.Claims, Authenticated: who.Principal != "" || len(who.Claims) > 0,
 	}}
-	for _, request := range needed {
-		r.Objects = append(r.Objects, contract.Object{Kind: contract.EndpointKind, Fields: map[string]any{"method": request[0], "path": request[1]}})
-	}
 	e, err := t.Explain(ctx, contract.ExplainOptions{Request: r})
 	if err != nil {
 		return fmt.Errorf("check that you can still change policies and teams afterwards: %w", err)
 	}
 	for i, d := range e.Answer.Decisions {
-		if !d.Allowed {
+		if needed := r.Objects[i].Fields; !d.Allowed {
 			return fmt.Errorf("%w, so nothing was changed: %s could no longer %s %s (%s); keep yourself an administrator, or let another one make the change",
-				errLockOut, cmp.Or(who.Principal, "a caller without a login"), needed[i][0], needed[i][1], d.Reason)
+				errLockOut, cmp.Or(who.Principal, "a caller without a login"), needed["method"], needed["path"], d.Reason)
 		}
 	}
 	return nil

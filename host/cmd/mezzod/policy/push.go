@@ -34,6 +34,8 @@ First, the command checks the policies and runs their tests. It shows which file
 longer be launched, and with --log, which past decisions would change. It refuses policies under which you couldn't push again. After the
 push, it waits until all connected machines use the policies.
 
+If the folder has shipped files from before an upgrade, the cluster keeps the newer ones, unless you pass --exact.
+
 With --recover, neither a failed test nor a lock-out stops the push; the command doesn't look at tasks, and waits only for the leader. If your
 authorizer has other settings than shared, such as package, pass its configuration with --config.
 
@@ -91,13 +93,27 @@ func newPolicyPush(p *policies) *cobra.Command {
   sudo mezzo policy push ./policies --recover /etc/mezzo/master.hcl`,
 	}
 	x := newPush(p, cmd)
+	exact := cmd.Flags().Bool("exact", false, "push the folder as it is, even if that undoes an upgrade's update of the shipped files")
 	return p.onCluster(cmd, func(c *policyCluster, args []string) error {
 		files, err := readPolicyFolder(args[0])
 		if err != nil {
 			return err
 		}
+		if !*exact {
+			files = x.keepUpdates(c, files)
+		}
 		return x.run(cmd.Context(), c, files)
 	})
+}
+
+// keepUpdates returns the files to push, so that a folder from before an upgrade doesn't undo the update of the shipped policies.
+func (x *push) keepUpdates(c *policyCluster, folder policyset.Set) policyset.Set {
+	files, kept := c.KeepUpdates(folder)
+	if len(kept) > 0 {
+		x.warn("The folder would undo an upgrade's changes to " + cli.SomeOf(kept) + ", so these files stay as they are in the cluster. " +
+			"Pull the policies again, or pass --exact to push the folder as it is.")
+	}
+	return files
 }
 
 func readPolicyFolder(folder string) (policyset.Set, error) {
@@ -120,7 +136,7 @@ func readPolicyFolder(folder string) (policyset.Set, error) {
 
 func (x *push) run(ctx context.Context, c *policyCluster, files policyset.Set) error {
 	x.cluster, x.files = c, files
-	x.result = pushedJSON{Revision: files.Revision(), Files: policystore.Compare(c.Files, files)}
+	x.result.Revision, x.result.Files = files.Revision(), policystore.Compare(c.Files, files)
 	if maps.Equal(c.Files, files) {
 		x.sayf("The cluster already has these files, as revision %s.", x.result.Revision)
 		return x.finish(ctx)

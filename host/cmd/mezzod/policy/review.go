@@ -31,6 +31,9 @@ func (x *push) review(ctx context.Context) error {
 		for _, w := range policystore.Grants(x.files) {
 			x.warn(w)
 		}
+		for _, name := range x.cluster.NewlyEdited(x.files) {
+			x.warn(name + " is edited, so it replaces this release's rules, and upgrades won't update it.")
+		}
 		if x.cluster.recovering {
 			return nil
 		}
