@@ -19,14 +19,14 @@ import (
 // configuration returns an *[hclfile.Error].
 //
 // A file from `mezzo cluster init` or `join` overrides the release's defaults and the revision of the cluster's file that its daemon runs.
-func Load(path string) (*Settings, error) { return load(path, nil) }
+func Load(path string) (*Settings, error) { return loadLocked(path, nil) }
 
 // LoadAt is like Load, but with another revision of the cluster's file.
 func LoadAt(path string, revision clusterfile.Revision) (*Settings, error) {
-	return load(path, &revision)
+	return loadLocked(path, &revision)
 }
 
-func load(path string, at *clusterfile.Revision) (*Settings, error) {
+func loadLocked(path string, at *clusterfile.Revision) (*Settings, error) {
 	s, err := loadUnlocked(path, at)
 	if err != nil {
 		return nil, err

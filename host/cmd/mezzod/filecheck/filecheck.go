@@ -54,6 +54,15 @@ func Check(ctx context.Context, name string, f *clusterfile.File) (warnings []st
 
 // checkBlock checks a block and those inside it. It requires nothing, since another layer can have what is missing.
 func (c *checker) checkBlock(ctx context.Context, b *hclsyntax.Block, r *rules) {
+	if r.unknown {
+		for _, a := range b.Body.Attributes {
+			c.checkAttribute(a, rule{})
+		}
+		for _, inner := range b.Body.Blocks {
+			c.checkBlock(ctx, inner, r)
+		}
+		return
+	}
 	if r.byLabel != nil {
 		if r = r.byLabel[b.Labels[0]]; r == nil {
 			c.fail(b.LabelRanges[0], "Unknown scheme", "There is no %s %q.", b.Type, b.Labels[0])
@@ -69,8 +78,7 @@ func (c *checker) checkBlock(ctx context.Context, b *hclsyntax.Block, r *rules) 
 		c.checkAttribute(b.Body.Attributes[name], r.attributes[name])
 	}
 	for _, inner := range b.Body.Blocks {
-		valid := slices.ContainsFunc(content.Blocks, func(other *hcl.Block) bool { return other.Body == inner.Body })
-		if valid && !r.blocks[inner.Type].unknown {
+		if slices.ContainsFunc(content.Blocks, func(valid *hcl.Block) bool { return valid.Body == inner.Body }) {
 			c.checkBlock(ctx, inner, r.blocks[inner.Type])
 		}
 	}

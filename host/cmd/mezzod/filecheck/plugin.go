@@ -43,7 +43,7 @@ func (c *checker) pluginRules(ctx context.Context, b *hclsyntax.Block) *rules {
 	return r
 }
 
-// program returns where the program of a plugin block comes from. Earlier blocks for the same plugin can have those settings.
+// program returns where the program of a plugin block comes from. Those settings can also be in earlier blocks for all machines.
 func (c *checker) program(target *hclsyntax.Block) config.Plugin {
 	all := map[string]config.Block{}
 	for _, b := range config.Blocks() {
@@ -51,6 +51,9 @@ func (c *checker) program(target *hclsyntax.Block) config.Plugin {
 	}
 	p := all["plugin"].Defaults.(*config.Plugin)
 	for _, g := range c.file.Groups {
+		if len(g.Hosts) > 0 && !g.Block.Range().Overlaps(target.Range()) {
+			continue
+		}
 		for _, b := range slices.Concat(g.For(clusterfile.Master), g.For(clusterfile.Agent)) {
 			if b.Type != "plugin" || !slices.Equal(b.Labels, target.Labels) || b.TypeRange.Start.Byte > target.TypeRange.Start.Byte {
 				continue
