@@ -24,6 +24,9 @@ func newConfigShow(o *cli.Options) *cobra.Command {
 the environment that it uses, the lock file, or the default. It reads the files, not a running daemon. For a setting that is "(not set)",
 docs/reference/settings.md says what the daemon does.
 
+On a machine from 'mezzo cluster init' or 'join', the source can also be the release's defaults, or a line in a machines block of the
+cluster's file. It uses the daemon's copy of that file, so run it as root or as the daemon's user.
+
 It hides secrets, passwords in URLs, the values of tracing headers and of executor_environment_variables, and whatever uses a variable
 with sensitive = true.
 

@@ -23,6 +23,9 @@ For a plugin with a source, it checks the vendor's signature and pins a checksum
 fetching a program. It refuses a pinned version whose programs have changed. Other plugins are started to describe
 themselves. If you're root, they run without privileges, unless their block has a sha256.
 
+On a machine from 'mezzo cluster init' or 'join', it also pins all other plugins in plugin_dir, so that the cluster's file
+can name them. A plugin whose version is in the cluster's file isn't pinned: its signature is checked.
+
 The lock file for cluster.hcl is cluster.lock.json. For a folder, it's mezzo.lock.json inside that
 folder. The lock file also describes each plugin, so 'mezzo config validate --offline' can check a
 configuration without the plugins.`,

@@ -69,12 +69,13 @@ machines "elsewhere" {
 		got[e.Name] = e.Text() + " " + e.Origin()
 	}
 	for name, want := range map[string]string{
-		"agent.fetcher_isolation": `true release's defaults`,
-		"agent.private_files":     `false default`,
-		"agent.gc_delay":          `"1h0m0s" cluster's file (machines "all"):8`,
-		"agent.max_output_size":   `"3MiB" cluster's file (machines "here"):15`,
-		"agent.max_output_files":  `9 ` + s.Files[0] + `:5`,
-		"agent.resources.ports":   `"[100-200]" release's defaults`,
+		"agent.fetcher_isolation":      `true release's defaults`,
+		"agent.private_files":          `false default`,
+		"agent.gc_delay":               `"1h0m0s" cluster's file (machines "all"):8`,
+		"agent.max_output_size":        `"3MiB" cluster's file (machines "here"):15`,
+		"agent.max_output_files":       `9 ` + s.Files[0] + `:5`,
+		"plugin.isolator.disk.enabled": `false cluster's file (machines "all"):10`,
+		"agent.resources.ports":        `"[100-200]" release's defaults`,
 	} {
 		if got[name] != want {
 			t.Errorf("%s is %s, want %s", name, got[name], want)

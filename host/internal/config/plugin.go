@@ -153,6 +153,7 @@ func (r *reader) plugin(block *hcl.Block, eval *hcl.EvalContext) hcl.Diagnostics
 	p.Kind, p.Name, p.at = block.Labels[0], block.Labels[1], block.DefRange
 	content, bad := decode(block.Body, eval, p.fields(), []hcl.BlockHeaderSchema{{Type: "config"}, {Type: "cgroup"}, {Type: "registry"}}...)
 	if !p.Enabled {
+		r.settings.disabled = append(r.settings.disabled, p)
 		return bad
 	}
 	diags := append(r.checkLabels(p, block), bad...)

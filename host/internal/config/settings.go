@@ -27,6 +27,8 @@ type Settings struct {
 	// Warnings are messages to log at every start, such as a warning that `insecure` leaves a listener unprotected.
 	Warnings []string
 
+	// disabled has the plugins with enabled = false, which Plugins lacks.
+	disabled []Plugin
 	// body holds the blocks of all files, with overrides applied. scope holds the variables and locals.
 	body  *hclsyntax.Body
 	scope *hclfile.Scope

@@ -93,6 +93,9 @@ func (s *Settings) Effective(pluginDir string, schemas map[string]*pluginv1.Bloc
 	for _, p := range s.Plugins {
 		wrong = cmp.Or(wrong, l.plugin(s, p, pluginDir, schemas[LockKey(p.Kind, p.Name)]))
 	}
+	for _, p := range s.disabled {
+		l.add("plugin."+p.Kind+"."+p.Name+".enabled", false, inner(s.body, "plugin", p.Kind, p.Name).Attributes["enabled"])
+	}
 	return l.all, wrong
 }
 
@@ -198,7 +201,7 @@ func (l *listing) plugin(s *Settings, p Plugin, dir string, schema *pluginv1.Blo
 	if p.Drivers = p.DriverNames(); p.Source == "" {
 		p.Binary = p.Path(dir)
 	}
-	l.fields(name, body, p.fields())
+	l.fields(name, body, slices.DeleteFunc(p.fields(), func(f field) bool { return f.name == "enabled" }))
 	for i := start; i < len(l.all); i++ {
 		if e := &l.all[i]; e.Name == name+".sha256" && e.Source == "default" && e.Value != nil {
 			e.Source, e.File = "lock", s.lockFile
