@@ -101,7 +101,7 @@ func TestAgentReconfigured(t *testing.T) {
 	more := replaced(t, a.Config, "cpus:4;", "cpus:6;", "work_dir ", "attributes = { rack = \"r9\" }\n  work_dir ")
 	mustSay(t, cluster.Command(t, "mezzo", "agent", more), 1, "reconfiguration_policy", "cpus", "6")
 	less := replaced(t, a.Config, "cpus:4;", "cpus:2;", "work_dir ", "reconfiguration_policy = \"additive\"\n  work_dir ")
-	mustSay(t, cluster.Command(t, "mezzo", "agent", less), 1, "cpus", "SIGUSR1")
+	mustSay(t, cluster.Command(t, "mezzo", "agent", less), 1, "cpus", `reconfiguration_policy = "any"`)
 	allSame(t, stay)
 	more = replaced(t, a.Config, "cpus:4;", "cpus:6;", "work_dir ", "attributes = { rack = \"r9\" }\n  reconfiguration_policy = \"additive\"\n  work_dir ")
 	a.Args = []string{"agent", more}
@@ -118,7 +118,7 @@ func TestAgentReconfigured(t *testing.T) {
 	f.Kill("runs-on", 0)
 	f.End("runs-on", "STARTING RUNNING KILLED")
 
-	// As the error says, any change is possible after SIGUSR1.
+	// With any policy, any change is possible after SIGUSR1.
 	f.Teardown()
 	mustSay(t, c.Mezzo("reserve", agentIDs(c)[0], "cpus:1", "--role", "kept"), 0)
 	awaitText(t, documentOf(c, "/agents/"+agentIDs(c)[0]+"/state"), `"kept"`)

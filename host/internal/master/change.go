@@ -136,7 +136,8 @@ func (c FrameworkChange) Updated() bool {
 		(a.Stream != b.Stream || a.Active != b.Active || a.Recovered != b.Recovered || !bytes.Equal(a.Encoded, b.Encoded))
 }
 
-// AgentChange adds or removes a registered agent. Readers get other changes as an AgentUpdate.
+// AgentChange adds or removes a registered agent, or says that it has reregistered with another AgentInfo, such as with other
+// attributes. Readers get other changes as an AgentUpdate.
 type AgentChange struct{ Old, New *Agent }
 
 // Size implements Change.
@@ -193,7 +194,7 @@ func (m *Master) Changes() (*State, []Change) {
 	}
 	changes := slices.DeleteFunc(m.changes, func(c Change) bool { return !c.matters() })
 	for i, c := range changes {
-		if c, ok := c.(AgentChange); ok && c.Old != nil && c.New != nil {
+		if c, ok := c.(AgentChange); ok && c.Old != nil && c.New != nil && bytes.Equal(c.Old.Encoded, c.New.Encoded) {
 			changes[i] = AgentUpdate{c.New.ID, c.Size()}
 		}
 	}

@@ -31,9 +31,7 @@ func (v *Viewer) Events(ctx context.Context, changes []master.Change) ([]events.
 				out = append(out, later.frameworkEvents(c))
 			}
 		case master.AgentChange:
-			if c.Old == nil || c.New == nil {
-				out = append(out, later.agentEvents(ctx, c))
-			}
+			out = append(out, later.agentEvents(ctx, c))
 		}
 	}
 	return out, v.Err()
