@@ -221,7 +221,7 @@ func (c *Core) reviewStopped(e *cache.Entry) {
 // SetAgents replaces the list of agents.
 func (c *Core) SetAgents(agents []*fleet.Agent) {
 	first := !c.Fleet.Listed
-	drain := c.Fleet.SetList(agents)
+	changed := c.Fleet.SetList(agents)
 	c.Queue.FindOthers()
 	c.placers.Workload = queue.Workload(c.cache)
 	c.placers.GPUUsers = queue.GPUUsers(c.cache)
@@ -237,7 +237,7 @@ func (c *Core) SetAgents(agents []*fleet.Agent) {
 		c.volumes.RecordOld(c.Job, c.cache.Instances)
 	}
 	c.cache.TouchAll(func(e *cache.Entry) bool {
-		return drain || e.Stalled || e.Wanting() || e.Spec().Type == job.System || e.Spec().Rebalance
+		return changed || e.Stalled || e.Wanting() || e.Spec().Type == job.System || e.Spec().Rebalance
 	})
 }
 

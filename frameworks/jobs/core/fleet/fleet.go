@@ -35,7 +35,8 @@ type Agent struct {
 	// HasPort53 is set if the agent's resources include port 53 (DNS), for any role.
 	HasPort53 bool
 
-	clone string // see Machine
+	clone     string    // see Machine
+	described time.Time // when the scheduler first saw these Attributes
 }
 
 // Offer is an offer of the agent's Free resources.
@@ -67,6 +68,8 @@ type Fleet struct {
 	// clones maps agent IDs to host names. It only lists agents that share a host and port with another; see job.State.Clones.
 	clones   map[string]string
 	draining bool // true if any agent may be draining
+	// redescribed is set if the attributes of an agent may have changed since the last list.
+	redescribed bool
 	// refusals holds the recently refused launches, and notices holds the announced maintenance. Both are keyed by agent ID.
 	refusals map[string]refusal
 	notices  map[string]*notice
@@ -83,18 +86,20 @@ func New(s *step.State, clones map[string]string) *Fleet {
 	}
 }
 
-// SetList replaces the list of agents. It reports whether any agent has started or stopped draining.
-func (fl *Fleet) SetList(agents []*Agent) (drain bool) {
+// SetList replaces the list of agents. It reports whether any agent has started or stopped draining, or has other attributes.
+func (fl *Fleet) SetList(agents []*Agent) (changed bool) {
 	known := fl.Agents
 	fl.Agents, fl.Listed, fl.draining = make(map[string]*Agent, len(agents)), true, false
 	for _, a := range agents {
 		fl.Agents[a.ID], fl.draining = a, fl.draining || a.Draining
-		drain = drain || a.Draining != (known[a.ID] != nil && known[a.ID].Draining)
+		changed = changed || a.Draining != (known[a.ID] != nil && known[a.ID].Draining)
+		fl.noteAttributes(a, known[a.ID])
 	}
+	changed, fl.redescribed = changed || fl.redescribed, false
 	fl.applyRefusals()
 	fl.noteClones(agents)
 	fl.indexMachines(agents)
-	return drain
+	return changed
 }
 
 // Connect records a new connection to a master in the given region.
@@ -114,6 +119,7 @@ func (fl *Fleet) NoteOffer(o Offer) *Agent {
 		a.HasPort53 = a.HasPort53 || known.HasPort53
 	}
 	a.Refusal = fl.refusals[a.ID].reason
+	fl.noteAttributes(&a, fl.Agents[a.ID])
 	fl.Agents[a.ID], fl.draining = &a, fl.draining || a.Draining
 	if n := fl.notices[a.ID]; !o.Start.IsZero() && (n == nil || n.offer == "") {
 		fl.Announce("", a.ID, o.Start, step.Earlier(o.End, fl.Now.Add(step.Patience)))

@@ -19,6 +19,8 @@ type goal struct {
 	// mixed is set if instances of other versions may keep running.
 	mixed bool
 	first int
+	// misfits are replaced because their agents no longer match.
+	misfits []*job.Instance
 }
 
 // converge moves a group of instances toward a goal, as far as the update's limits allow. It returns how many of the
@@ -26,17 +28,12 @@ type goal struct {
 func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (healthy int) {
 	u := e.Spec().Update
 	healthyFor := u.HealthyFor.Value()
-	alive, ending := job.Split(group, job.Live)
-	old, staying := job.Split(ro.dismissSurplus(e, g, slices.Clone(alive)), func(i *job.Instance) bool { return ro.outdated(e, i, g) != "" })
 	if g.version.Spec.Type == job.System {
-		old, staying = ro.dismissStrays(g, old), ro.dismissTwins(ro.dismissStrays(g, staying))
-	} else if len(staying) > g.count {
-		ro.sortByWorth(staying, e.Spec(), nil)
-		for _, i := range staying[g.count:] {
-			ro.cache.Dismiss(i, "the job has enough instances")
-		}
-		staying = staying[:g.count]
+		kept := ro.keptStrays(e, g, group)
+		group, _ = job.Split(group, func(i *job.Instance) bool { return !slices.Contains(kept, i) })
 	}
+	alive, ending := job.Split(group, job.Live)
+	old, staying := ro.splitOutdated(e, &g, alive)
 	proven, _ := job.Split(staying, func(i *job.Instance) bool { return !i.Ready.IsZero() && ro.cache.Due(e, i.Ready.Add(healthyFor)) })
 	finished := g.finished(e, staying, ending)
 	healthy = len(proven) + job.Count(finished, succeeded)
@@ -82,6 +79,25 @@ func (ro *Rollouts) converge(e *cache.Entry, group []*job.Instance, g goal) (hea
 	return healthy
 }
 
+// splitOutdated returns the instances that have to be replaced and those that stay, and sets g.misfits. It dismisses the rest.
+func (ro *Rollouts) splitOutdated(e *cache.Entry, g *goal, alive []*job.Instance) (old, staying []*job.Instance) {
+	old, staying = job.Split(ro.dismissSurplus(e, *g, slices.Clone(alive)), func(i *job.Instance) bool { return ro.outdated(e, i, *g) != "" })
+	if g.version.Spec.Type == job.System {
+		return ro.dismissStrays(*g, old), ro.dismissTwins(ro.dismissStrays(*g, staying))
+	}
+	if g.misfits = ro.movingMisfits(e, *g, staying); len(g.misfits) > 0 {
+		old, staying = slices.Concat(old, g.misfits), job.Without(staying, g.misfits)
+	}
+	if len(staying) > g.count {
+		ro.sortByWorth(staying, e.Spec(), nil)
+		for _, i := range staying[g.count:] {
+			ro.cache.Dismiss(i, "the job has enough instances")
+		}
+		staying = staying[:g.count]
+	}
+	return old, staying
+}
+
 // replaceBeside starts a system job's new instances alongside the old ones. Each old instance serves until a new instance on its
 // agent has proven healthy. The "others" argument lists the up-to-date and ending instances, whose agents get no new instance.
 func (ro *Rollouts) replaceBeside(e *cache.Entry, g goal, old, proven, others []*job.Instance) {
@@ -112,6 +128,8 @@ func (ro *Rollouts) outdated(e *cache.Entry, i *job.Instance, g goal) string {
 		return "moved to balance the job"
 	case inRound(e, i):
 		return "its files have changed"
+	case slices.Contains(g.misfits, i):
+		return "its agent no longer matches the job's constraints"
 	}
 	return ""
 }

@@ -151,13 +151,14 @@ func whyMoved(e *cache.Entry, i *job.Instance) string {
 	return drained
 }
 
-// maxUnavailable returns how many of a job's instances may be missing. During a drain, it returns 0 if replacements can start first.
+// maxUnavailable returns how many of a job's instances may be missing. While instances move, it's 0 if replacements can start first.
 func (ro *Rollouts) maxUnavailable(e *cache.Entry, g goal, old []*job.Instance) int {
 	u := e.Spec().Update
 	if !g.mixed && slices.ContainsFunc(old, func(i *job.Instance) bool { return g.version.CutsOff(e.TaskOf(i)) }) {
 		return g.count
 	}
-	if len(ro.drains) > 0 && *u.MaxSurge > 0 && !g.byIndex(e) && slices.ContainsFunc(old, func(i *job.Instance) bool { return ro.movesOff(e, i) }) {
+	moving := len(g.misfits) > 0 || len(ro.drains) > 0 && slices.ContainsFunc(old, func(i *job.Instance) bool { return ro.movesOff(e, i) })
+	if moving && *u.MaxSurge > 0 && !g.byIndex(e) {
 		return 0
 	}
 	return u.MaxUnavailable

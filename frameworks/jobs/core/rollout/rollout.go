@@ -1,5 +1,5 @@
 // Package rollout moves services and system jobs to their current version, within the limits of their update settings.
-// It also replaces instances whose agent is being drained or whose files have changed.
+// It also replaces instances whose agent is being drained or no longer matches, or whose files have changed.
 package rollout
 
 import (
@@ -124,24 +124,22 @@ func (ro *Rollouts) Review(e *cache.Entry) {
 		e.Waiting = fleet.Unlisted
 		return
 	}
-	e.Wanted = ro.Wanted(e.Spec())
+	wanted := ro.Wanted(e.Spec())
+	e.Wanted = wanted
 	if d.Phase == job.Pending {
 		if e.Waiting = ro.cache.Blocker(e); e.Waiting == "" {
 			ro.SetPhase(e, job.Running, "")
 		}
 	}
-	if e.Spec().Type == job.System && e.Wanted == 0 && e.Waiting == "" {
-		e.Waiting = ro.placers.ForSpec(e.Spec(), ro.placers.Vacancies(), nil).Explain()
-	}
 	switch {
 	case d.Phase == job.Pending && (stable == nil || d.Before == 0):
 	case d.Phase == job.Pending, d.Phase == job.Failed && !d.Trial && e.CanGoBack():
-		ro.converge(e, e.Instances, goal{stable, ro.Wanted(&stable.Spec), true, 0})
+		ro.converge(e, e.Instances, goal{version: stable, count: ro.Wanted(&stable.Spec), mixed: true})
 	case d.Trial:
 		ro.reviewTrial(e)
 	default:
 		ro.activate(e)
-		healthy := ro.converge(e, e.Instances, goal{current, e.Wanted, false, 0})
+		healthy := ro.converge(e, e.Instances, goal{version: current, count: e.Wanted})
 		left := job.Count(e.Instances, func(i *job.Instance) bool {
 			return (i.Revision != current.Revision || i.Dismissed) && (job.Live(i) || !job.OutOfTouch(i))
 		})
@@ -152,6 +150,9 @@ func (ro *Rollouts) Review(e *cache.Entry) {
 		}
 		ro.judge(e, healthy, e.Wanted)
 		e.Wanted, e.Waiting = max(0, e.Wanted-e.CountOutcomes(job.Succeeded)), cmp.Or(e.Waiting, e.GivenUp())
+	}
+	if e.Spec().Type == job.System && wanted == 0 && e.Waiting == "" {
+		e.Waiting = ro.placers.ForSpec(e.Spec(), ro.placers.Vacancies(), nil).Explain()
 	}
 }
 

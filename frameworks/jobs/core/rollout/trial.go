@@ -56,8 +56,8 @@ func (ro *Rollouts) reviewTrial(e *cache.Entry) {
 		isTried, replaced = func(i *job.Instance) bool { return i.Index < size }, size
 	}
 	tried, rest := job.Split(e.Instances, isTried)
-	ro.converge(e, rest, goal{stable, max(0, ro.cache.CountOf(&stable.Spec)-replaced), false, replaced})
-	healthy := ro.converge(e, tried, goal{current, size, false, 0})
+	ro.converge(e, rest, goal{version: stable, count: max(0, ro.cache.CountOf(&stable.Spec)-replaced), first: replaced})
+	healthy := ro.converge(e, tried, goal{version: current, count: size})
 	if volume.Clash(stable, current) == nil {
 		ro.watchCrowded(e, rest, tried, size)
 	}
