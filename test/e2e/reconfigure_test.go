@@ -51,7 +51,7 @@ func TestAgentChangesAndGoesBack(t *testing.T) {
 	mustSay(t, cluster.Command(t, "mezzo", "config", "validate", a.Config), 0)
 	c.Master.Kill()
 	c.Master.Start()
-	awaitText(t, documentOf(c, "/slaves"), `"recovered_slaves":\[.*"pool":"new"`)
+	awaitText(t, documentOf(c, "/slaves"), `"recovered_slaves":\[.*"value":"new"`)
 
 	a.Args = []string{"agent", a.Config}
 	c.Restart(a)
