@@ -52,6 +52,7 @@ var allFaults = []fault{
 			m.renumber()
 		})
 	}},
+	{"agent restarted with other attributes and resources", func(w *world) bool { return w.onMachine((*machine).reconfigure) }},
 	{"agent's machine reimaged", func(w *world) bool { return w.onMachine((*machine).reimage) }},
 	{"agent's clock steps", func(w *world) bool { return w.onMachine(func(m *machine) { m.skew += w.clockStep() }) }},
 	{mastersClockSteps, func(w *world) bool { w.skew += w.clockStep(); return true }},

@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -32,7 +33,7 @@ type machine struct {
 	stalledUp, stalledDown bool
 	// slowSync is how much longer a synced write takes at the moment.
 	slowSync time.Duration
-	// works is the part of total that hasn't failed.
+	// works is the part of total that the agent is configured with, and that hasn't failed.
 	works resource.Resources
 	// misconfigured gives the agent a fault domain. The masters have none, so they refuse the agent.
 	misconfigured bool
@@ -75,6 +76,19 @@ func newMachine(w *world, i int) *machine {
 // correct fixes the agent's configuration and restarts the agent.
 func (m *machine) correct() {
 	m.misconfigured = false
+	if m.process != nil {
+		m.process.kill()
+	}
+}
+
+// reconfigure restarts the agent with another attribute, and with all of the machine's resources or only some.
+func (m *machine) reconfigure() {
+	m.info = proto.CloneOf(m.info)
+	m.info.Attributes = wire.AttributesToMesos([]resource.Attribute{{Name: "pool", Kind: resource.AttributeText, Text: m.w.id("pool")}})
+	m.works = m.total
+	if m.w.chance(0.5) {
+		m.works = m.total.Minus(cpusAndMemory(m.total.Amount("cpus") / 2))
+	}
 	if m.process != nil {
 		m.process.kill()
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/conversion"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
+	"github.com/mezzo-cluster/mezzo/sdk/resource/wire"
 )
 
 const (
@@ -116,6 +117,9 @@ func (m *machine) unsettled(l *leader) string {
 	}
 	if a := l.state.Agent(s.AgentID); a == nil || !a.Active || a.Maintenance != nil {
 		return fmt.Sprintf("%s does not consider %s in service", l.name, p.name)
+	}
+	if got := wire.AttributesToMesos(l.state.Agent(s.AgentID).Attributes); fmt.Sprint(got) != fmt.Sprint(m.info.GetAttributes()) {
+		return fmt.Sprintf("%s has the attributes %v for %s, but they are %v", l.name, got, p.name, m.info.GetAttributes())
 	}
 	if why := m.unsettledExecutors(l); why != "" {
 		return why
