@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -16,17 +17,21 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rollout"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/trial"
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// pluginRollout changes the version of one plugin on all agents. It stores nothing: each agent records its own version.
+// pluginRollout changes the version of one plugin. If that's in the cluster's file, it rolls out the edited file. It then changes
+// the agents that have the plugin from their own files. Each of those records its own version.
 type pluginRollout struct {
-	canaries, batch      int
-	healthyFor, patience time.Duration
-	noTrial              bool
+	pace rollout.Pace
+	// patience is how long an agent with its own version may stay silent.
+	patience time.Duration
+	// inFile is set if the cluster's file has the version.
+	inFile bool
 	// untried makes the command say only once that it can't run the trial container.
 	untried sync.Once
 
@@ -43,61 +48,83 @@ func newPluginRollout(o *cli.Options) *cobra.Command {
 	r := &pluginRollout{}
 	cmd := &cobra.Command{
 		Use: "rollout KIND NAME VERSION", Short: "Upgrade a plugin on all agents, and go back if it fails", Args: cli.Args(cobra.ExactArgs(3)),
-		Long: `Upgrades the agents that have the plugin from a source: a few first, then the others in batches. Tasks keep running. Each agent
-fetches the version itself, and checks its signature against the trusted_keys that it has loaded. The plugin keeps its configuration.
+		Long: `Upgrades the machines that have the plugin from a source: one first, then the others in batches. Tasks keep running. Each machine
+fetches the version itself, and checks its signature against its trusted_keys. The plugin keeps its configuration.
+
+If the cluster's file has the plugin's 'version', the command changes it there, in every block, and rolls out the file like
+'mezzo cluster apply'. That includes masters, and machines that are off follow when they return. Update your copy of the file afterward.
 
 A batch is healthy if the plugin has started, has recovered its containers, and then doesn't crash, hang, report a new problem, break its
-contract, or fail all calls of a method that worked before. Otherwise, or if an agent of the batch dies, the rollout stops, puts back
-the agents that it has changed, and exits with 1.
+contract, or fail all calls of a method that worked before. The trial container of 'mezzo doctor' must also pass, wherever it did before.
+Otherwise, or if an agent of the batch dies, the rollout stops, puts back the agents that it has changed, and exits with 1.
 
-Agents that don't answer before their turn are skipped, and the exit code is 1. Those that the master has marked unreachable are left out.
-Ctrl-C leaves all agents as they are. In these cases, run the command again to finish. It first checks the agents that have the version.
-
-An agent keeps the version until you change 'version' in its file. Policies must allow the action change_plugin_version,
-and reloading plugins. The shipped ones do for administrators.`,
+An agent that has the version in its own file keeps the new one until you change that file. If it doesn't answer before its turn, it's
+skipped, and the exit code is 1. Those that the master has marked unreachable are left out. Ctrl-C leaves such agents as they are. In these
+cases, run the command again to finish. Policies must allow the action change_plugin_version, and reloading plugins.
+The shipped ones do for administrators.`,
 		Example: "  mezzo plugin rollout isolator mine 1.2.0\n  mezzo plugin rollout isolator mine 1.2.0 --canaries 5 --batch 100 --healthy-for 5m",
 		RunE: func(cmd *cobra.Command, a []string) error {
 			if err := artifact.CheckVersion(a[2]); err != nil {
 				return cli.UsageError{Err: err}
 			}
-			if r.canaries < 1 || r.batch < 0 || r.healthyFor < 0 {
+			if r.pace.Canaries < 1 || r.pace.Batch < 0 || r.pace.HealthyFor < 0 {
 				return cli.UsageError{Err: errors.New("--canaries must be at least 1, and --batch and --healthy-for can't be negative")}
 			}
-			return r.run(cmd, o, a, func(ctx context.Context) error { return r.forward(ctx, a[2]) })
+			r.pace.Timeout = max(r.patience, fileTimeout)
+			upgrade := func(s rollout.Stored, p rollout.Plugin) (rollout.Change, error) { return s.Upgrade(p, a[2]) }
+			return r.run(cmd, o, a, fileEdit{upgrade, "version " + a[2]}, func(ctx context.Context) error { return r.forward(ctx, a[2]) })
 		},
 	}
-	cmd.Flags().IntVar(&r.canaries, "canaries", 1, "`NUMBER` of agents to upgrade first")
-	cmd.Flags().IntVar(&r.batch, "batch", 0, "`NUMBER` of agents in each later batch (default a tenth of all, and at least 5)")
-	cmd.Flags().DurationVar(&r.healthyFor, "healthy-for", 30*time.Second, "how long to watch each batch")
+	cmd.Flags().IntVar(&r.pace.Canaries, "canaries", 1, "`NUMBER` of agents to upgrade first")
+	cmd.Flags().IntVar(&r.pace.Batch, "batch", 0, "`NUMBER` of agents in each later batch (default a tenth of all, and at least 5)")
+	cmd.Flags().DurationVar(&r.pace.HealthyFor, "healthy-for", 30*time.Second, "how long to watch each batch")
 	cmd.Flags().DurationVar(&r.patience, "agent-timeout", 30*time.Second, "how long to wait for an agent that stops answering")
-	cmd.Flags().BoolVar(&r.noTrial, "no-trial", false, "don't run the trial container")
+	cmd.Flags().BoolVar(&r.pace.NoTrial, "no-trial", false, "don't run the trial container")
 	return cmd
 }
 
 func newPluginRollback(o *cli.Options) *cobra.Command {
-	r := &pluginRollout{}
+	r := &pluginRollout{pace: rollout.Pace{Canaries: 1, Batch: math.MaxInt, Timeout: fileTimeout, NoTrial: true}}
 	return &cobra.Command{
 		Use: "rollback KIND NAME", Short: "Take back a plugin's last rollout", Args: cli.Args(cobra.ExactArgs(2)),
 		Long: `Returns each agent that the last rollout has changed to the version that it had before, without batches. Agents have that version in
-their cache, so the registry needn't be up. Running it again finishes the job, and never goes further back. For that, use 'mezzo plugin rollout'.`,
+their cache, so the registry needn't be up. Running it again finishes the job, and never goes further back.
+For that, use 'mezzo plugin rollout'.
+
+If the cluster's file has the plugin's 'version', the command puts back the earlier one there, and keeps all other changes. It changes
+one machine first, and the masters one at a time.`,
 		Example: "  mezzo plugin rollback isolator mine",
-		RunE:    func(cmd *cobra.Command, a []string) error { return r.run(cmd, o, a, r.backward) },
+		RunE: func(cmd *cobra.Command, a []string) error {
+			return r.run(cmd, o, a, fileEdit{rollout.Stored.TakeBack, "the earlier version"}, r.backward)
+		},
 	}
 }
 
-func (r *pluginRollout) run(cmd *cobra.Command, o *cli.Options, args []string, change func(context.Context) error) (err error) {
+func (r *pluginRollout) run(cmd *cobra.Command, o *cli.Options, args []string, edit fileEdit,
+	change func(context.Context) error,
+) (err error) {
 	if r.client, err = o.Client(); err != nil {
 		return err
 	}
 	defer r.client.Close()
 	r.kind, r.name, r.progress = args[0], args[1], cmd.ErrOrStderr()
-	if err := r.findTargets(cmd.Context()); err != nil {
+	ctx := cmd.Context()
+	if r.inFile, err = r.isInFile(ctx); r.inFile {
+		err = r.editFile(ctx, edit)
+	}
+	if errors.Is(err, rollout.ErrNoRollout) { // agents may still have one of their own
+		r.inFile, err = false, nil
+	}
+	if err != nil {
 		return err
 	}
-	err = change(cmd.Context())
-	if cmd.Context().Err() != nil {
+	if err := r.findTargets(ctx); err != nil {
+		return err
+	}
+	err = change(ctx)
+	if ctx.Err() != nil {
 		r.say("Run the command again to finish.")
-	} else if err == nil && len(r.silent) > 0 {
+	} else if err == nil && len(r.silent) > 0 && !r.inFile {
 		err = fmt.Errorf("not all agents answer; run the command again when they're back. %s: %w", r.silent[0].Name, r.silent[0].Err)
 	}
 	return cmp.Or(err, o.Print(cmd.OutOrStdout(), r.rows()))
@@ -123,7 +150,7 @@ func (r *pluginRollout) findTargets(ctx context.Context) error {
 		r.say("Leaving out agents where the plugin has no source: %s", cli.SomeOf(local))
 	}
 	switch {
-	case len(r.targets) > 0:
+	case len(r.targets) > 0, r.inFile:
 		return nil
 	case len(r.silent) > 0:
 		return fmt.Errorf("no agent that answers has %s %q from a source. %s: %w", r.kind, r.name, r.silent[0].Name, r.silent[0].Err)
@@ -134,10 +161,10 @@ func (r *pluginRollout) findTargets(ctx context.Context) error {
 func (r *pluginRollout) forward(ctx context.Context, version string) error {
 	var done, rest []*target
 	for _, t := range r.targets {
-		if t.version == version {
-			done = append(done, t)
-		} else {
+		if t.version != version {
 			rest = append(rest, t)
+		} else if !r.inFile { // otherwise, the rollout of the file has checked it
+			done = append(done, t)
 		}
 	}
 	var err error
@@ -145,7 +172,7 @@ func (r *pluginRollout) forward(ctx context.Context, version string) error {
 		r.say("Checking the agents that already have %s: %s", version, namesOf(done))
 		err = r.resume(ctx, done)
 	}
-	for size := r.canaries; err == nil && len(rest) > 0; size = cmp.Or(r.batch, max(5, len(r.targets)/10)) {
+	for size := r.pace.Canaries; err == nil && len(rest) > 0; size = r.pace.BatchSize(len(r.targets)) {
 		batch := rest[:min(size, len(rest))]
 		rest = rest[len(batch):]
 		r.say("Upgrading to %s: %s", version, namesOf(batch))
@@ -193,9 +220,9 @@ func (r *pluginRollout) upgrade(ctx context.Context, batch []*target, version st
 	return upgraded, err
 }
 
-// watch checks that the batch stays healthy for r.healthyFor. Afterward, it checks the health of the earlier batches once.
+// watch checks that the batch stays healthy for r.pace.HealthyFor. Afterward, it checks the health of the earlier batches once.
 func (r *pluginRollout) watch(ctx context.Context, batch, earlier []*target) error {
-	for end := time.Now().Add(r.healthyFor); len(batch) > 0; {
+	for end := time.Now().Add(r.pace.HealthyFor); len(batch) > 0; {
 		last := !time.Now().Before(end)
 		if err := fleet.InParallel(batch, func(t *target) error { return t.check(ctx, true) }); err != nil {
 			return err
@@ -230,12 +257,16 @@ func (r *pluginRollout) putBack(ctx context.Context) error {
 
 // backward rolls back the latest rollout, or finishes an interrupted rollback.
 func (r *pluginRollout) backward(ctx context.Context) error {
-	latest := slices.MaxFunc(r.targets, func(a, b *target) int { return a.before.Release.Time.Compare(b.before.Release.Time) }).before.Release
+	chosen := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return r.inFile && t.before.Release.Time.IsZero() })
+	if len(chosen) == 0 { // all have their version from the cluster's file
+		return nil
+	}
+	latest := slices.MaxFunc(chosen, func(a, b *target) int { return a.before.Release.Time.Compare(b.before.Release.Time) }).before.Release
 	if latest.Previous == "" {
-		return fmt.Errorf("%s %q has no rollout to take back", r.kind, r.name)
+		return fmt.Errorf("%s %q has %w", r.kind, r.name, rollout.ErrNoRollout)
 	}
 	version := cmp.Or(latest.RolledBackFrom, latest.Version)
-	affected := slices.DeleteFunc(slices.Clone(r.targets), func(t *target) bool { return t.version != version || t.before.Release.Previous == "" })
+	affected := slices.DeleteFunc(chosen, func(t *target) bool { return t.version != version || t.before.Release.Previous == "" })
 	if len(affected) == 0 {
 		r.say("The rollout of %s was already taken back.", version)
 		return nil

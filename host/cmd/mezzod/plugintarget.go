@@ -51,7 +51,7 @@ func (t *target) beginWatch(ctx context.Context) {
 }
 
 func (t *target) rehearse(ctx context.Context) trial.Result {
-	if t.rollout.noTrial {
+	if t.rollout.pace.NoTrial {
 		return trial.Result{Outcome: trial.NotTried}
 	}
 	result := t.watch.Rehearse(ctx)

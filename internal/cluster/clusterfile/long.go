@@ -88,6 +88,12 @@ func isLong(own []byte) bool {
 	return problems.HasErrors() || body.Attributes["follow_cluster"] == nil
 }
 
+// HasLongFile reports whether the daemon's own file was written by an earlier release.
+func (m *Member) HasLongFile() bool {
+	own, err := os.ReadFile(m.OwnFile)
+	return err == nil && isLong(own)
+}
+
 // TraitsOfLongFiles returns the traits that the long files in a folder were written for. Their RecordFile has none.
 func TraitsOfLongFiles(folder string) (*Traits, error) {
 	traits := &Traits{}

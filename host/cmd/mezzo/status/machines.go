@@ -57,7 +57,8 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []fleet.Daem
 			name = address
 		}
 		setup := fleet.DaemonSetup{
-			Version: m.Version, Reported: m.Version != "", Revisions: replica.Revisions{Teams: m.Teams}, TeamBlocks: m.TeamBlocks,
+			Version: m.Version, Reported: m.Version != "", TeamBlocks: m.TeamBlocks,
+			Revisions: replica.Revisions{Teams: m.Teams, Settings: m.Settings},
 		}
 		if m.SharedTeams && m.Teams == "" {
 			setup.Teams = noTeamsYet

@@ -37,7 +37,7 @@ func (r *run) putBack(ctx context.Context, cause error) error {
 		return !slices.Contains(r.passed, m) && r.before.Document.AssignmentOf(m.ID).Machines == nil
 	})
 	if err == nil {
-		err = r.inOrder(ctx, changed, r.pace.batchSize(len(r.machines)), release)
+		err = r.inOrder(ctx, changed, r.pace.BatchSize(len(r.machines)), release)
 	}
 	if err == nil { // this leaves only machines that are off
 		err = r.edit(ctx, r.note("take back"), func(s *Stored) { s.Document.Assignments = nil })

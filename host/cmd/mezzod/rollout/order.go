@@ -29,7 +29,8 @@ func (p Pace) trialTime() time.Duration { return p.Timeout + p.HealthyFor }
 // wayBack is how long a machine that is cut off takes to go back by itself.
 func (p Pace) wayBack() time.Duration { return p.trialTime() + restartTime }
 
-func (p Pace) batchSize(machines int) int { return cmp.Or(p.Batch, max(5, machines/10)) }
+// BatchSize returns the size of the batches after the first.
+func (p Pace) BatchSize(machines int) int { return cmp.Or(p.Batch, max(5, machines/10)) }
 
 // step changes some machines at once, and returns when they work again.
 type step func(context.Context, []*Machine) error

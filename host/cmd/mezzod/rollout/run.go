@@ -74,7 +74,7 @@ func (r *run) forward(ctx context.Context, canaries [][]*Machine) error {
 			return err
 		}
 	}
-	return r.inOrder(ctx, without(r.affected, slices.Concat(canaries...)), r.pace.batchSize(len(r.machines)), r.changeLater)
+	return r.inOrder(ctx, without(r.affected, slices.Concat(canaries...)), r.pace.BatchSize(len(r.machines)), r.changeLater)
 }
 
 // changeLater leaves out machines that were turned off since the plan, because that says nothing about the revision.
