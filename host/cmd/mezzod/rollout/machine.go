@@ -18,6 +18,8 @@ type Machine struct {
 
 	// problems are those that its master and its job scheduler had.
 	problems []string
+	// sharesHost is set if another machine has the same host name.
+	sharesHost bool
 }
 
 // Daemon returns the machine's daemon of a kind, or nil if it has none.
@@ -28,8 +30,13 @@ func (m *Machine) Daemon(kind string) *fleet.DaemonStatus {
 	return nil
 }
 
-// String returns the host name and the ID, since several machines may have the same host name.
-func (m *Machine) String() string { return m.Host + " (" + m.ID + ")" }
+// String returns the host name, and the ID if that's needed to tell the machine from others.
+func (m *Machine) String() string {
+	if m.sharesHost {
+		return m.Host + " (" + m.ID + ")"
+	}
+	return m.Host
+}
 
 // votes reports whether the machine is part of the masters' or the job schedulers' quorum.
 func (m *Machine) votes() bool {

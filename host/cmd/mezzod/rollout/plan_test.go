@@ -51,11 +51,11 @@ func TestEqualAnswersAreShownOnce(t *testing.T) {
 	}
 	var got strings.Builder
 	p.Show(&got)
-	const want = `On a (a:5050), c (c:5050):
+	const want = `On a, c:
   The agent restarts.
     + log.level = "debug"
 
-On b (b:5050):
+On b:
   The agent keeps running as it is.
     ! log.level is overridden by the machine's own file
 

@@ -35,8 +35,12 @@ func takeSurvey(ctx context.Context, c *client.Client) (*survey, error) {
 			return nil, fmt.Errorf("ask the masters: %w", err)
 		}
 	}
+	withHost := map[string]int{}
 	for _, m := range s.machines {
-		m.problems = s.problemsOf(m)
+		withHost[m.Host]++
+	}
+	for _, m := range s.machines {
+		m.problems, m.sharesHost = s.problemsOf(m), withHost[m.Host] > 1
 	}
 	return s, nil
 }
