@@ -106,7 +106,7 @@ func TestEffectiveHasEverySetting(t *testing.T) {
 		`master { authentication "basic" { credentials_file = "/a" } ; authentication "jwt" { key_file = "/a" } ; authentication "plugin" { name = "a" } }`,
 		`master { authentication "oidc" { issuer = "a" ; client_id = "a" } ; authentication "certificate" { ca_file = "/a" ; revoked_serials = ["0B:AD"] } }`,
 		`master { authentication "shared" { scheduler_key_file = "/a" } }`,
-		`tracing { endpoint = "http://a" } ; plugin "authenticator" "a" {}`,
+		`tracing { endpoint = "http://a" } ; plugin "authenticator" "a" {} ; plugin "hook" "off" { enabled = false }`,
 		`plugin "allocator" "a" { cgroup {} ; registry {} ; source = "/a" ; version = "1.0.0" ; trusted_keys = ["RWQ`+strings.Repeat("A", 53)+`"] }`)
 	for _, b := range Blocks() {
 		block := map[string]string{"plugin": "allocator.a", "rate_limit": "rate_limit.a"}[b.Name]
@@ -114,6 +114,10 @@ func TestEffectiveHasEverySetting(t *testing.T) {
 			block = strings.TrimPrefix(b.Name, "authentication ")
 		}
 		for _, a := range b.Attributes {
+			block := block
+			if a.Name == "enabled" { // it's only listed for a plugin that is switched off
+				block = "hook.off"
+			}
 			if !strings.Contains(got, block+"."+a.Name+" = ") {
 				t.Fatalf("%s.%s is not in\n%s", block, a.Name, got)
 			}
