@@ -355,5 +355,5 @@ func TestDegraded(t *testing.T) {
 	if err := os.Rename(saved, missing.Binary); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the plugin is ready", func() bool { return p.Status().State == Ready })
+	eventually(t, "the plugin is ready", func() bool { return p.Status().State == report.Ready })
 }

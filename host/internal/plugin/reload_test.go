@@ -181,7 +181,7 @@ func TestReloadOfDownPlugin(t *testing.T) {
 		t.Errorf("got status %+v, want ready", got)
 	}
 	kill(t, f.List()[0].PID, syscall.SIGKILL)
-	eventually(t, "the new process is restarted", func() bool { return f.List()[0].State == Ready })
+	eventually(t, "the new process is restarted", func() bool { return f.List()[0].State == report.Ready })
 }
 
 // A pin delays a reload only briefly, even if nobody releases it.

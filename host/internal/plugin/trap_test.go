@@ -116,7 +116,7 @@ func TestGrandchildHoldsOutput(t *testing.T) {
 	if !alive(children[0]) {
 		t.Error("the grandchild has ended, so the test proves nothing")
 	}
-	eventually(t, "the plugin is restarted", func() bool { return p.Status().State == Ready })
+	eventually(t, "the plugin is restarted", func() bool { return p.Status().State == report.Ready })
 	for _, pid := range childrenOf(t, p.Status().PID) {
 		t.Cleanup(func() { _ = syscall.Kill(pid, syscall.SIGKILL) })
 	}
