@@ -87,8 +87,8 @@ func newPluginRollback(o *cli.Options) *cobra.Command {
 	r := &pluginRollout{pace: rollout.Pace{Canaries: 1, Batch: math.MaxInt, Timeout: fileTimeout, NoTrial: true}}
 	return &cobra.Command{
 		Use: "rollback KIND NAME", Short: "Take back a plugin's last rollout", Args: cli.Args(cobra.ExactArgs(2)),
-		Long: `Returns each agent that the last rollout has changed to the version that it had before, without batches. Agents have that version in
-their cache, so the registry needn't be up. Running it again finishes the job, and never goes further back.
+		Long: `Returns each agent that the last rollout has changed to the version that it had before, without batches.
+Agents have that version in their cache, so the registry needn't be up. Running it again finishes the job, and never goes further back.
 For that, use 'mezzo plugin rollout'.
 
 If the cluster's file has the plugin's 'version', the command puts back the earlier one there, and keeps all other changes. It changes

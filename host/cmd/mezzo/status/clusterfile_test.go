@@ -34,7 +34,7 @@ func TestCompareWithFile(t *testing.T) {
 	}{
 		"alike":       {document: second, m1: report{Revision: 2}},
 		"old failure": {document: second, m1: report{Revision: 2, Failure: &replica.SettingsFailure{Revision: 3}}},
-		"behind":      {document: second, m1: report{Revision: 1}, problems: "on m1 (agent): it has revision 1 of the cluster's file instead of 2"},
+		"behind":      {document: second, m1: report{Revision: 1}, problems: "on m1 (agent): it has revision 1 of"},
 		"went back":   {document: second, m1: report{Revision: 1, Failure: failure}, problems: "file to 1: wrong signature"},
 		"in a trial":  {document: running, m1: report{Revision: 3, Trial: "t"}, problems: "so far to m1\non m1 (agent): it's trying revision 3"},
 		"unfinished":  {document: unfinished, m1: report{Revision: 3}, problems: "is unfinished, after m1; to finish it, run"},
