@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/follower"
 	schedulergroup "github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
@@ -87,6 +88,8 @@ func (a *app) execute(root *cobra.Command) {
 	exit, hasCode := errors.AsType[exitError](err)
 	switch stop(); {
 	case err == nil:
+	case errors.Is(err, follower.ErrRestart):
+		os.Exit(follower.RestartCode)
 	case interrupted:
 		consequence, _ := errors.AsType[interruptedError](err)
 		warn("mezzo: interrupted; %s", cmp.Or(consequence, "what the scheduler has begun goes on"))

@@ -37,6 +37,10 @@ const maxConnections = 4000
 
 // Run runs a scheduler until ctx ends. Its tasks keep running.
 func Run(ctx context.Context, c *Config, log *slog.Logger) error {
+	return c.run(ctx, fileFollower{}, log)
+}
+
+func (c *Config) run(ctx context.Context, file fileFollower, log *slog.Logger) error {
 	memsize.LimitHeap()
 	c.warn(log)
 	shared, err := c.openDocuments()
@@ -48,7 +52,7 @@ func Run(ctx context.Context, c *Config, log *slog.Logger) error {
 		return err
 	}
 	for {
-		err := c.serve(ctx, options, shared, log)
+		err := c.serve(ctx, options, shared, file, log)
 		if !errors.Is(err, store.ErrLastMember) {
 			return err
 		}
@@ -60,10 +64,10 @@ func Run(ctx context.Context, c *Config, log *slog.Logger) error {
 }
 
 // serve opens the store, and serves it until ctx ends or a part fails.
-func (c *Config) serve(ctx context.Context, options store.Options, shared *documents, log *slog.Logger) (err error) {
+func (c *Config) serve(ctx context.Context, options store.Options, shared *documents, file fileFollower, log *slog.Logger) (err error) {
 	var repairs upload.Progress
 	var masters contact
-	options.About = masters.addTo(repairs.AddTo(options.About))
+	options.About = file.addTo(masters.addTo(repairs.AddTo(options.About)))
 	s, err := store.Open(options)
 	if err != nil {
 		return err
@@ -83,7 +87,8 @@ func (c *Config) serve(ctx context.Context, options store.Options, shared *docum
 		log.Info("job scheduler started", "api", options.API, "dns", c.DNSListen)
 		group.Go(func() error { return s.Lead(running, t.lead) })
 		group.Go(func() error { return masters.watch(running, t) })
-		group.Go(func() error { return c.followDocuments(running, t) })
+		group.Go(func() error { return c.followDocuments(running, t, file) })
+		group.Go(func() error { return file.run(running, t) })
 		group.Go(func() error { return t.server.Uploads.Run(running) })
 		group.Go(func() error { return t.server.Uploads.Repair(running, &repairs) })
 	}
@@ -93,8 +98,8 @@ func (c *Config) serve(ctx context.Context, options store.Options, shared *docum
 	return nil
 }
 
-// followDocuments keeps the teams and the list of schedulers up to date, if the scheduler has the cluster's key.
-func (c *Config) followDocuments(ctx context.Context, t *teams) error {
+// followDocuments keeps the teams, the list of schedulers and the cluster's file up to date, if the scheduler has the cluster's key.
+func (c *Config) followDocuments(ctx context.Context, t *teams, file fileFollower) error {
 	shared := t.documents
 	if shared.key == nil {
 		return nil
@@ -110,6 +115,10 @@ func (c *Config) followDocuments(ctx context.Context, t *teams) error {
 	following.Go(func() { shared.follow(ctx, client, replica.Teams, &shared.teamsCurrent, t.log) })
 	if c.followsList() {
 		following.Go(func() { shared.follow(ctx, client, replica.Schedulers, &shared.listCurrent, t.log) })
+	}
+	if file.Follower != nil {
+		quiet := slog.New(slog.DiscardHandler) // the same errors are logged for the teams, and an older master refuses this document
+		following.Go(func() { shared.follow(ctx, client, replica.ClusterFile, &shared.fileCurrent, quiet) })
 	}
 	return t.follow(ctx)
 }

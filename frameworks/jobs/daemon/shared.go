@@ -36,8 +36,8 @@ type documents struct {
 	teams      *replica.Decoded[team.Document]
 	schedulers *replica.Decoded[team.Schedulers]
 	key        []byte
-	// teamsCurrent is set if the latest fetch of the teams succeeded. listCurrent is the same for the list of schedulers.
-	teamsCurrent, listCurrent atomic.Bool
+	// teamsCurrent is set if the latest fetch of the teams succeeded. The others are for the list of schedulers and the cluster's file.
+	teamsCurrent, listCurrent, fileCurrent atomic.Bool
 }
 
 // openDocuments reads the cluster's key, and the local copy of the documents in data_dir. It writes nothing.

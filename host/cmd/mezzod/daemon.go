@@ -1,13 +1,18 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/follower"
 )
 
 func newMaster(o *cli.Options) *cobra.Command {
@@ -16,14 +21,7 @@ func newMaster(o *cli.Options) *cobra.Command {
 		Long:    "Runs a master with the settings in the file's master block. docs/reference/settings.md describes them.",
 		Example: "  mezzo master /etc/mezzo/master.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			settings, err := config.Load(a[0])
-			if err != nil {
-				return err
-			}
-			if settings.Master == nil {
-				return fmt.Errorf("%s has no master block", a[0])
-			}
-			return daemon.RunMaster(cmd.Context(), daemon.Options{Settings: settings, Path: a[0], Stderr: cmd.ErrOrStderr()})
+			return runFollowing(cmd, a[0], loadMaster, daemon.RunMaster)
 		},
 	}
 	cmd.AddCommand(newMasterList(o), newMasterJoin(o), newMasterLeave(o), newMasterInit(), newMasterRecover())
@@ -39,13 +37,36 @@ When the agent stops, its tasks keep running, and the next agent recovers them. 
 agent from the cluster.`,
 		Example: "  mezzo agent /etc/mezzo/agent.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			options, err := daemon.LoadAgent(a[0], cmd.ErrOrStderr())
-			if err != nil {
-				return err
-			}
-			return daemon.RunAgent(cmd.Context(), options)
+			return runFollowing(cmd, a[0], daemon.LoadAgent, daemon.RunAgent)
 		},
 	}
 	cmd.AddCommand(cli.AgentCommands(o)...)
 	return cmd
+}
+
+func loadMaster(path string, stderr io.Writer) (daemon.Options, error) {
+	settings, err := config.Load(path)
+	if err == nil && settings.Master == nil {
+		err = fmt.Errorf("%s has no master block", path)
+	}
+	return daemon.Options{Settings: settings, Path: path, Stderr: stderr}, err
+}
+
+// runFollowing loads and runs a daemon. On a machine from `mezzo cluster init` or `join`, the daemon follows the cluster's file.
+func runFollowing(
+	cmd *cobra.Command, path string, load func(string, io.Writer) (daemon.Options, error), run func(context.Context, daemon.Options) error,
+) error {
+	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	err := follower.Run(cmd.Context(), path, log, func(ctx context.Context, f *follower.Follower) error {
+		o, err := load(path, cmd.ErrOrStderr())
+		if err != nil {
+			return err
+		}
+		o.Follower = f
+		return run(ctx, o)
+	})
+	if errors.Is(err, follower.ErrRestart) {
+		return cli.ExitError(follower.RestartCode)
+	}
+	return err
 }

@@ -55,6 +55,7 @@ type Agent struct {
 	released   []resource.Resources // what is still to be subtracted from used
 	stale      bool                 // used or free are out of date; see recount
 	unfit      Refusal              // zero while the machine can launch tasks
+	holdReason string               // see HoldChanged
 	drain      *Drain               // nil unless the agent is draining or drained
 	exit       *exit                // set once the agent is shutting down
 	timers     map[TimerID]time.Duration
@@ -204,6 +205,9 @@ func (a *Agent) handle(ev numbered) {
 		a.diskUsed(e.Share)
 	case RefusalChanged:
 		a.refusalChanged(e.Refusal)
+	case HoldChanged:
+		a.holdReason = e.Reason
+		a.sendRefusal()
 	case ResourcesChanged:
 		a.resourcesChanged(e.Total)
 	case Estimated:

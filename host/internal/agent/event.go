@@ -83,6 +83,9 @@ type Shutdown struct{ Reason string }
 // RefusalChanged reports that the machine can't launch tasks, or, with a zero Refusal, that it can again.
 type RefusalChanged struct{ Refusal }
 
+// HoldChanged says why the master must not offer the agent, or, without a reason, that it may again. Launches still succeed.
+type HoldChanged struct{ Reason string }
+
 // ResourcesChanged reports that the agent has more or fewer resources than before, for example because a GPU has failed.
 type ResourcesChanged struct {
 	// Total is everything that the agent has now.
@@ -90,6 +93,7 @@ type ResourcesChanged struct {
 }
 
 func (RefusalChanged) event()   {}
+func (HoldChanged) event()      {}
 func (ResourcesChanged) event() {}
 func (Started) event()          {}
 func (MasterConnected) event()  {}

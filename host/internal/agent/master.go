@@ -36,7 +36,7 @@ type link struct {
 	total       resource.Resources // the agent's, as the master knows them
 	totals      uint64             // how many totals the agent has sent on this connection
 	providers   [][]byte           // as the master knows them
-	refusal     Refusal            // as the master knows it
+	refusal     string             // as the master knows it
 	disagrees   bool               // the master must be told the total, because it counts an operation that has failed
 	// launches has the number of each framework's latest launch on this connection. Launches of different frameworks can arrive out of order.
 	launches map[string]uint64

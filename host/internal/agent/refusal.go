@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"log/slog"
 	"strings"
 
@@ -42,16 +43,18 @@ func (a *Agent) refusalChanged(r Refusal) {
 
 // sendRefusal tells the master whether the agent refuses tasks, and why. It sends nothing if the master already knows.
 func (a *Agent) sendRefusal() {
-	if !a.link.registered || a.link.refusal == a.unfit {
+	if !a.link.registered || a.link.refusal == a.refusalForMaster() {
 		return
 	}
-	a.link.refusal = a.unfit
-	changed := &linkv1.RefusalChanged{Reason: a.unfit.forMaster()}
+	a.link.refusal = a.refusalForMaster()
+	changed := &linkv1.RefusalChanged{Reason: a.link.refusal}
 	a.send(&linkv1.ToMaster{Body: &linkv1.ToMaster_RefusalChanged{RefusalChanged: changed}})
 }
 
-// forMaster returns the reason as valid UTF-8. Messages require that, but the reason may contain a path that isn't UTF-8.
-func (r Refusal) forMaster() string { return strings.ToValidUTF8(r.Reason, "?") }
+// refusalForMaster returns why the agent must not be offered. Messages require valid UTF-8, which a path in the reason may not be.
+func (a *Agent) refusalForMaster() string {
+	return strings.ToValidUTF8(cmp.Or(a.unfit.Reason, a.holdReason), "?")
+}
 
 // refusedStatus returns the status of a task that fails because of the agent.
 func refusedStatus(why string) *mesos.TaskStatus { return launchFailed(containerizer.Refuses + why) }

@@ -33,3 +33,27 @@ func TestMasterHearsOfRefusals(t *testing.T) {
 		t.Errorf("the master heard %q, want %q", got, want)
 	}
 }
+
+// A hold keeps the master from offering the agent, but doesn't make it unfit for launches that are under way.
+func TestHoldOnlyStopsOffers(t *testing.T) {
+	t.Parallel()
+	r := newRig(t)
+	r.register()
+	r.log = nil
+	r.step(HoldChanged{Reason: "behind"})
+	if r.a.unfit.Reason != "" {
+		t.Errorf("the agent refuses launches: %s", r.a.unfit.Reason)
+	}
+	r.step(RefusalChanged{Refusal{PluginDown, "down"}})
+	r.step(RefusalChanged{})
+	r.step(HoldChanged{})
+	var got []string
+	for _, e := range r.log {
+		if sent, _ := e.(SendMaster); sent.Msg.GetRefusalChanged() != nil {
+			got = append(got, sent.Msg.GetRefusalChanged().GetReason())
+		}
+	}
+	if want := []string{"behind", "down", "behind", ""}; !slices.Equal(got, want) {
+		t.Errorf("the master heard %q, want %q", got, want)
+	}
+}

@@ -76,10 +76,10 @@ type registration struct {
 func (a *Agent) newRegistration() *registration {
 	a.link.total, a.link.disagrees = a.total, false
 	a.link.totals++
-	a.link.refusal = a.unfit
+	a.link.refusal = a.refusalForMaster()
 	first := &linkv1.Register{
 		AgentInfo: a.encodedInfo(), Version: a.cfg.Version, HttpAddress: a.link.advertised, TaskUser: a.cfg.TaskUser, TotalNumber: a.link.totals,
-		Refusal: a.unfit.forMaster(),
+		Refusal: a.link.refusal,
 	}
 	if !a.reserved.IsEmpty() || !a.revocable.IsEmpty() || len(a.providers.subscribed) > 0 {
 		first.TotalResources = encodeAll(a.total)

@@ -97,6 +97,9 @@ func (a *agentDaemon) refusing() []string {
 	if s := a.State(); s != nil && s.Lacking != "" {
 		return []string{containerizer.Refuses + s.Lacking}
 	}
+	if lack := a.Follower.Lack(); lack != "" {
+		return []string{containerizer.Refuses + lack}
+	}
 	return nil
 }
 

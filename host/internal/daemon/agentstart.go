@@ -315,7 +315,9 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 		}
 	}()
 	a.fitness().Watch(ctx, a.Post)
-	go a.reportRevisions(ctx, a.subscribe(ctx))
+	subscriber := a.subscribe(ctx)
+	a.follow(ctx, subscriber)
+	go a.reportRevisions(ctx, subscriber)
 	go a.client.Run(ctx)
 	go a.inventory.WatchDisk(ctx, a.dropCache)
 	go a.launched.Collect(ctx)

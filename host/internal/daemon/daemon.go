@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	pluginauthorizer "github.com/mezzo-cluster/mezzo/host/internal/plugin/authorizer"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/follower"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
@@ -33,6 +34,8 @@ type Options struct {
 	Path string
 	// Stderr gets the log.
 	Stderr io.Writer
+	// Follower is nil unless the daemon follows the cluster's file.
+	Follower *follower.Follower
 
 	observers
 	// Local is set if the daemon is a part of `mezzo local`. Its plugins need no checksums, its tasks end with the agent, and on
@@ -71,10 +74,10 @@ func startPlugins(ctx context.Context, o Options, p pluginSettings) (*plugin.Hos
 	h := plugin.New(plugin.Options{
 		RuntimeDir: p.sockets, DataDir: filepath.Join(p.dataDir, "plugins"), RequireChecksum: !o.Local, Logger: o.Log,
 		UsersDir: filepath.Dir(p.sockets), Cgroup: "mezzo/" + filepath.Base(p.sockets), Seed: uint64(time.Now().UnixNano()),
-		Documents: o.documents,
+		Documents: o.documents, OnTrial: o.Follower.Trying,
 	})
 	mode := plugin.Strict
-	if p.recovering {
+	if p.recovering && !o.Follower.Trying() { // a revision whose plugins don't start has failed
 		mode = plugin.Degraded
 	}
 	err = h.Start(ctx, append(specs, p.builtIn...), mode)

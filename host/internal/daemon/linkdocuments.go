@@ -27,6 +27,9 @@ func (a *agentDaemon) subscribe(ctx context.Context) *link.Subscriber {
 		if i := slices.Index(owners, document.Host); i >= 0 {
 			owners[i] = replica.Teams.String()
 		}
+		if a.Follower != nil {
+			owners = append(owners, replica.ClusterFile.String())
+		}
 		s.Read(append(owners, transport.MastersKey.String())) // every agent needs the masters' addresses
 		return changed
 	}

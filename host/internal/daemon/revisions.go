@@ -3,6 +3,7 @@ package daemon
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
@@ -28,6 +29,7 @@ func (m *masterDaemon) revisions(key []byte) *replica.Revisions {
 		return nil
 	}
 	r := &replica.Revisions{Policies: policyRevision(m.control), Teams: m.documents.Get(replica.Teams).Revision()}
+	r.Settings = m.Follower.Report()
 	r.Logins, r.Secrets = auth.LoginRevisions(*authenticator, key)
 	return r
 }
@@ -37,13 +39,17 @@ func (m *masterDaemon) agentRevisions(a *master.Agent) *replica.Revisions {
 	if r == nil {
 		return nil
 	}
-	return &replica.Revisions{Policies: r.GetPolicies(), Teams: r.GetTeams(), Logins: r.GetLogins()}
+	revisions := &replica.Revisions{Policies: r.GetPolicies(), Teams: r.GetTeams(), Logins: r.GetLogins()}
+	if json.Unmarshal(r.GetSettings(), &revisions.Settings) != nil {
+		revisions.Settings = nil // most often, the agent doesn't follow the cluster's file
+	}
+	return revisions
 }
 
 // revisionPoll is how often an agent checks its revisions. It has to poll, because nothing signals a change of a credentials file.
 const revisionPoll = time.Second
 
-// reportRevisions reports the agent's revisions of policies, teams and logins to the master, until ctx ends.
+// reportRevisions reports the agent's revisions of policies, teams, logins and settings to the master, until ctx ends.
 func (a *agentDaemon) reportRevisions(ctx context.Context, s *link.Subscriber) {
 	for ; ctx.Err() == nil; _ = backoff.Sleep(ctx, revisionPoll) {
 		r := &linkv1.Revisions{Policies: policyRevision(a.control)}
@@ -51,6 +57,9 @@ func (a *agentDaemon) reportRevisions(ctx context.Context, s *link.Subscriber) {
 			r.Teams = a.documents.Get(replica.Teams).Revision()
 		}
 		r.Logins, _ = auth.LoginRevisions(a.authenticator, nil)
+		if report := a.Follower.Report(); report != nil {
+			r.Settings, _ = json.Marshal(report) // can't fail
+		}
 		s.Report(r)
 	}
 }

@@ -89,6 +89,8 @@ type connection struct {
 	written chan *linkv1.DocumentsWritten
 	// subscriber is nil unless both ends have documents.
 	subscriber *Subscriber
+	// takesSettings is set if the master has the capability linkv1.Settings.
+	takesSettings bool
 	// tokens is nil if the master signs none.
 	tokens *slots[*linkv1.TokenAnswer]
 }
@@ -270,6 +272,7 @@ func (c *Client) connect(ctx context.Context, addr string, lost bool) (welcomed 
 	c.epoch = max(c.epoch, first.Epoch)
 	if c.subscriber != nil && first.Epoch == c.epoch && slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Documents) {
 		s.subscriber, s.written = c.subscriber, make(chan *linkv1.DocumentsWritten, 1)
+		s.takesSettings = slices.Contains(first.GetWelcome().GetCapabilities(), linkv1.Settings)
 		defer c.subscriber.use(nil)
 	}
 	s.tokens = newSlots[*linkv1.TokenAnswer](maxTokenRequests)

@@ -406,3 +406,22 @@ func TestAgentTakesNoDocumentsFromFormerLeader(t *testing.T) {
 	holds(t, newBorrower("a2").connect(t, l, "opa").Replica, "opa/policies@1=old")
 	holds(t, b.Replica, "opa/policies@2=new")
 }
+
+func TestCopyIsCurrentOnlyWhileRegistered(t *testing.T) {
+	t.Parallel()
+	l := newLibrary(t, true)
+	put(l.Replica, "p/d", 1, document.Cluster, "old")
+	b := newBorrower("a1").connect(t, l, "p")
+	current := func() string {
+		if !b.subscriber.IsCurrent() {
+			return "unknown"
+		}
+		return string(b.Get(key("p/d")).Data)
+	}
+	eventually(t, "old", current)
+	l.server.Follow()
+	eventually(t, "unknown", current)
+	put(l.Replica, "p/d", 2, document.Cluster, "new")
+	l.server.Lead(2, &linkv1.Welcome{}, l)
+	eventually(t, "new", current)
+}

@@ -8,10 +8,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 // maxOwners and maxRevisions limit the size in bytes of an agent's owner list and Revisions, because the master keeps both in memory.
-const maxOwners, maxRevisions = 4 << 10, 4 << 10
+const maxOwners, maxRevisions = 4 << 10, 4<<10 + replica.MaxSettingsReport
 
 // feed is the master's end of a connection's subscription to documents. It has no queue: it holds one update, and
 // fetches the next update only after it has sent the current one. A slow agent therefore skips versions.

@@ -317,7 +317,7 @@ func (s *Server) open(c *conn) (*term, error) {
 		MasterInfo: s.term.welcome.MasterInfo, Connection: c.id, AnonymousClients: s.term.welcome.AnonymousClients, NoRoot: s.term.welcome.NoRoot,
 	}
 	if s.documents != nil {
-		w.Capabilities = append(w.Capabilities, linkv1.Documents)
+		w.Capabilities = append(w.Capabilities, linkv1.Documents, linkv1.Settings)
 	}
 	c.control.push(&linkv1.ToAgent{Epoch: s.term.epoch, Body: &linkv1.ToAgent_Welcome{Welcome: w}}, 0, maxQueuedBytes)
 	return s.term, nil

@@ -37,6 +37,8 @@ type Subscriber struct {
 	// Subscriptions are numbered. s.wanted is the number of the latest subscription, and s.sent is the last number sent
 	// to the master. s.answered is the last number that the master has begun to answer.
 	wanted, sent, answered uint64
+	// s.collected is the last subscription whose answer is complete, and s.applied is the last one whose answer is in the copy.
+	collected, applied uint64
 	// arriving collects the pieces of an update until the last piece arrives.
 	arriving document.Update
 	// unsaved holds the updates that the run goroutine hasn't applied yet, merged into one.
@@ -89,9 +91,21 @@ func (s *Subscriber) Report(r *linkv1.Revisions) {
 
 // report sends the revisions. The caller must hold s.mu.
 func (s *Subscriber) report() {
-	if s.conn != nil && s.revisions != nil {
-		s.conn.push(&linkv1.ToMaster{Body: &linkv1.ToMaster_Revisions{Revisions: s.revisions}})
+	if s.conn == nil || s.revisions == nil {
+		return
 	}
+	r := proto.CloneOf(s.revisions)
+	if !s.conn.takesSettings {
+		r.Settings = nil
+	}
+	s.conn.push(&linkv1.ToMaster{Body: &linkv1.ToMaster_Revisions{Revisions: r}})
+}
+
+// IsCurrent reports whether the agent is registered, and its copy has what the master has sent in answer to the latest subscription.
+func (s *Subscriber) IsCurrent() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conn != nil && s.applied == s.wanted
 }
 
 // resubscribe starts a new subscription. The request will list the documents in the agent's copy, so the copy must not
@@ -143,7 +157,7 @@ func (s *Subscriber) collect(piece *linkv1.DocumentUpdate) {
 		return
 	}
 	if assemble(&s.arriving, piece); piece.GetLast() {
-		s.unsaved = merge(s.unsaved, s.arriving)
+		s.unsaved, s.collected = merge(s.unsaved, s.arriving), s.answered
 		s.arriving = document.Update{}
 		s.wake()
 	}
@@ -159,12 +173,15 @@ func (s *Subscriber) run(ctx context.Context) {
 		}
 		s.mu.Lock()
 		unsaved, conn, request := s.unsaved, s.conn, &linkv1.ReadDocuments{Number: s.wanted, Owners: s.owners}
-		subscribe := conn != nil && s.sent != s.wanted
+		subscribe, collected := conn != nil && s.sent != s.wanted, s.collected
 		s.unsaved, s.sent = document.Update{}, s.wanted
 		s.mu.Unlock()
 		if err := s.documents.Apply(unsaved); err != nil {
 			s.log.Error("shared documents are in use, but not on disk", "error", err)
 		}
+		s.mu.Lock()
+		s.applied = collected
+		s.mu.Unlock()
 		if subscribe {
 			request.Known = describe(s.documents.All())
 			conn.push(&linkv1.ToMaster{Body: &linkv1.ToMaster_ReadDocuments{ReadDocuments: request}})

@@ -33,6 +33,20 @@ func (o Options) fetch(ctx context.Context, s Spec) (Spec, error) {
 	return s, nil
 }
 
+// Fetch downloads and verifies the programs of specs that have a source, so that starting them later needs no registry.
+func (h *Host) Fetch(ctx context.Context, specs []Spec) error {
+	for _, s := range specs {
+		s, err := h.options.rolledOut(s)
+		if err != nil {
+			return err
+		}
+		if _, err := h.options.fetch(ctx, s); err != nil {
+			return fmt.Errorf("%s: %w", s, err)
+		}
+	}
+	return nil
+}
+
 // prune removes a plugin's cached programs, except the configured version and the versions in keep.
 func (o Options) prune(s Spec, keep ...string) error {
 	if s.Source == nil {

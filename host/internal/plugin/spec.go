@@ -117,6 +117,8 @@ type Options struct {
 	Seed uint64
 	// Documents is the daemon's copy of the shared documents. The default is an empty one.
 	Documents *replica.Replica
+	// OnTrial reports whether the daemon may have to go back to earlier specs. The host then keeps all programs. It may be nil.
+	OnTrial func() bool
 
 	StartTimeout   time.Duration // from starting a process until it is configured; default 30 s
 	StopTimeout    time.Duration // for each step of stopping; default 5 s

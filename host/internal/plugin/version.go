@@ -67,7 +67,8 @@ func (o Options) histories() checkpoint.Store[history] {
 	return checkpoint.Store[history]{Dir: o.DataDir}
 }
 
-// rolledOut returns the configured spec with its version replaced by the one from the latest rollout, if there was one.
+// rolledOut returns the configured spec with its version replaced by the one from the latest rollout, if there was one. A version
+// from the cluster's file is never replaced.
 func (o Options) rolledOut(s Spec) (Spec, error) {
 	if s.Source == nil || o.DataDir == "" {
 		return s, nil
@@ -76,7 +77,7 @@ func (o Options) rolledOut(s Spec) (Spec, error) {
 	if err != nil {
 		return s, fmt.Errorf("%s: %w; to run the configured version, remove %s", s, err, filepath.Join(o.DataDir, historyDir, s.processName()))
 	}
-	if h.Configured != s.Version || len(h.Choices) == 0 {
+	if h.Configured != s.Version || len(h.Choices) == 0 || s.Source.SignatureOnly {
 		h = history{s.Version, []report.Choice{{Version: s.Version}}}
 	}
 	if s.history, s.Version = h, h.Choices[0].Version; s.Version != h.Configured {
@@ -89,7 +90,7 @@ func (o Options) rolledOut(s Spec) (Spec, error) {
 // tidy removes the history and the cached programs that the plugin no longer needs.
 func (p *Plugin) tidy() {
 	s := p.Spec()
-	if p.options.DataDir == "" {
+	if p.options.DataDir == "" || p.options.OnTrial != nil && p.options.OnTrial() {
 		return
 	}
 	var keep []string
@@ -113,6 +114,9 @@ func (p *Plugin) RunVersion(ctx context.Context, version string, why Reason) err
 	old := p.Spec()
 	if old.Source == nil {
 		return fmt.Errorf("%s is a local program; only a plugin with a source has versions", old)
+	}
+	if old.Source.SignatureOnly {
+		return fmt.Errorf("%s has its version from the cluster's file; change it with `mezzo plugin rollout` or `mezzo cluster apply`", old)
 	}
 	if err := artifact.CheckVersion(version); err != nil || version == old.Version {
 		return err

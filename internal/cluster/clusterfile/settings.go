@@ -56,7 +56,8 @@ func (m *Member) Compare(from, to Revision) (check replica.SettingsCheck, _ erro
 	shared := func(layers []Layer) Settings {
 		return flatten(m.Daemon, slices.DeleteFunc(slices.Clone(layers), func(l Layer) bool { return l.file == nil }))
 	}
-	check.Effect = effectOf(Diff(flatten(m.Daemon, before), flatten(m.Daemon, after)))
+	check.Merged = Diff(flatten(m.Daemon, before), flatten(m.Daemon, after))
+	check.Effect = effectOf(check.Merged)
 	check.Changes = Diff(shared(before), shared(after))
 	check.Overridden = overridden(shared(after), flatten(m.Daemon, after[len(after)-1:]))
 	return check, nil

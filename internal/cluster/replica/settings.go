@@ -1,5 +1,8 @@
 package replica
 
+// MaxSettingsReport is the most bytes that a SettingsReport takes as JSON. The leader keeps one for each agent.
+const MaxSettingsReport = 16 << 10
+
 // SettingsReport is what a daemon that follows the cluster's file says about it. Package clusterfile has the other direction.
 type SettingsReport struct {
 	// Machine is the same for all daemons of one machine. Host is its host name.
@@ -35,6 +38,8 @@ type SettingsCheck struct {
 	Effect     SettingsEffect  `json:"effect,omitempty"`
 	Changes    []SettingChange `json:"changes,omitempty"`
 	Overridden []string        `json:"overridden,omitempty"`
+	// Merged has the changes after all layers are merged. It stays on the machine, because the own file can have secrets.
+	Merged []SettingChange `json:"-"`
 }
 
 // SettingsEffect is what a daemon has to do to use a revision.

@@ -35,9 +35,11 @@ func newScheduler(login *leader.Login, address *string) *cobra.Command {
 	c := command.New("scheduler [CONFIG]", "Run the job scheduler",
 		"mezzo job scheduler /etc/mezzo/jobs.hcl\nmezzo job scheduler --data data/jobs    # to try it out, without a configuration",
 		func(ctx context.Context, args []string) error {
-			config, err := configuration(args, data, network, login, *address)
-			if err != nil {
-				return err
+			if (len(args) == 0) == (data == "") {
+				return errors.New("pass either a configuration file or --data FOLDER")
+			}
+			if data == "" && network != "" {
+				return errors.New("--default-network needs --data; in a configuration file, set default_network")
 			}
 			ctx, stop := context.WithCancel(ctx)
 			defer stop()
@@ -49,8 +51,12 @@ func newScheduler(login *leader.Login, address *string) *cobra.Command {
 			}
 			signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 			log := newLogger(journal.WithoutWaiting(os.Stderr, newLogger))
-			if data == "" && config.EncryptionKeyFile == "" { // --data is for trying things out, and has no settings
-				log.Warn("secrets are stored unencrypted; set encryption_key_file")
+			if data == "" {
+				return daemon.Follow(ctx, args[0], log)
+			}
+			config, err := localConfiguration(data, network, login, *address)
+			if err != nil {
+				return err
 			}
 			return daemon.Run(ctx, config, log)
 		})
@@ -83,16 +89,8 @@ func newScheduler(login *leader.Login, address *string) *cobra.Command {
 
 func newLogger(w io.Writer) *slog.Logger { return slog.New(slog.NewTextHandler(w, nil)) }
 
-func configuration(args []string, data, network string, login *leader.Login, address string) (*daemon.Config, error) {
-	if (len(args) == 0) == (data == "") {
-		return nil, errors.New("pass either a configuration file or --data FOLDER")
-	}
-	if data == "" && network != "" {
-		return nil, errors.New("--default-network needs --data; in a configuration file, set default_network")
-	}
-	if data == "" {
-		return daemon.Load(args[0])
-	}
+// localConfiguration returns the configuration for --data.
+func localConfiguration(data, network string, login *leader.Login, address string) (*daemon.Config, error) {
 	team := daemon.Team{Name: "default", DNS: true, Principal: login.Principal, SecretFile: login.SecretFile}
 	if u, err := nss.Current(); err == nil {
 		team.LocalUser = u.Username // as with `mezzo run`: an agent that isn't root can't switch users

@@ -17,6 +17,7 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/follower"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -73,8 +74,12 @@ func (s *supervisor) start(ctx context.Context, d daemon) error {
 // keep restarts a daemon each time it fails. It returns once the daemon exits cleanly, or is no longer needed.
 func (s *supervisor) keep(ctx context.Context, d daemon, log *lumberjack.Logger, wait func() error) {
 	failure := wait()
-	for failure != nil && s.mayRestart() {
-		s.machine.say("Restarting %s (%v): %s.", d.title(), failure, s.whyEnded(ctx, d))
+	for failure != nil && s.mayRestart(failure) {
+		if asksForRestart(failure) {
+			s.machine.say("Restarting %s with other settings.", d.title())
+		} else {
+			s.machine.say("Restarting %s (%v): %s.", d.title(), failure, s.whyEnded(ctx, d))
+		}
 		if wait, failure = s.launch(d, log); failure == nil {
 			failure = wait()
 		}
@@ -89,10 +94,17 @@ func (s *supervisor) keeps(d daemon) bool {
 	return found
 }
 
-func (s *supervisor) mayRestart() bool {
-	select {
-	case <-s.closed:
-	case <-time.After(restartDelay):
+func asksForRestart(failure error) bool {
+	exit, exited := errors.AsType[*exec.ExitError](failure)
+	return exited && exit.ExitCode() == follower.RestartCode
+}
+
+func (s *supervisor) mayRestart(failure error) bool {
+	if !asksForRestart(failure) {
+		select {
+		case <-s.closed:
+		case <-time.After(restartDelay):
+		}
 	}
 	return s.needsDaemons()
 }

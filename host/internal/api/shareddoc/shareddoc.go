@@ -127,7 +127,7 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 // The exception is the list of job schedulers, which is authorized as a GET because all of their clients need it.
 func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d document.Document, err error) {
 	switch {
-	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers):
+	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers || key == replica.ClusterFile):
 	case key == replica.Schedulers:
 		_, err = a.authorize(r, who, http.MethodGet, pathOf(key))
 	default:

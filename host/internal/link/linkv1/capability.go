@@ -17,6 +17,9 @@ const NewAddresses = "new-addresses"
 // Documents is a master capability, sent in Welcome: the master accepts ReadDocuments, WriteDocuments and Revisions.
 const Documents = "documents"
 
+// Settings is a master capability, sent in Welcome: the master accepts Revisions.Settings. Others disconnect an agent with a long report.
+const Settings = "settings"
+
 // Tokens is a capability of every master, sent in Welcome because the agents of 0.3.0 look for it.
 const Tokens = "tokens"
 

@@ -3181,10 +3181,12 @@ func (x *DocumentsWritten) GetNoLeader() bool {
 
 // Revisions says what a registered agent uses now. Each field is empty if the agent has no such thing.
 type Revisions struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Policies      string                 `protobuf:"bytes,1,opt,name=policies,proto3" json:"policies,omitempty"`
-	Teams         string                 `protobuf:"bytes,2,opt,name=teams,proto3" json:"teams,omitempty"`
-	Logins        string                 `protobuf:"bytes,3,opt,name=logins,proto3" json:"logins,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Policies string                 `protobuf:"bytes,1,opt,name=policies,proto3" json:"policies,omitempty"`
+	Teams    string                 `protobuf:"bytes,2,opt,name=teams,proto3" json:"teams,omitempty"`
+	Logins   string                 `protobuf:"bytes,3,opt,name=logins,proto3" json:"logins,omitempty"`
+	// A replica.SettingsReport as JSON. It's only for masters with the capability Settings.
+	Settings      []byte `protobuf:"bytes,4,opt,name=settings,proto3" json:"settings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3238,6 +3240,13 @@ func (x *Revisions) GetLogins() string {
 		return x.Logins
 	}
 	return ""
+}
+
+func (x *Revisions) GetSettings() []byte {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
 }
 
 // TokenRequest asks for the identity token of a task or an executor on this agent. It's only for masters with the capability Tokens.
@@ -3648,11 +3657,12 @@ const file_mezzo_link_v1_message_proto_rawDesc = "" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1a\n" +
 	"\bconflict\x18\x03 \x01(\bR\bconflict\x12\x1b\n" +
-	"\tno_leader\x18\x04 \x01(\bR\bnoLeader\"U\n" +
+	"\tno_leader\x18\x04 \x01(\bR\bnoLeader\"q\n" +
 	"\tRevisions\x12\x1a\n" +
 	"\bpolicies\x18\x01 \x01(\tR\bpolicies\x12\x14\n" +
 	"\x05teams\x18\x02 \x01(\tR\x05teams\x12\x16\n" +
-	"\x06logins\x18\x03 \x01(\tR\x06logins\"\x9b\x01\n" +
+	"\x06logins\x18\x03 \x01(\tR\x06logins\x12\x1a\n" +
+	"\bsettings\x18\x04 \x01(\fR\bsettings\"\x9b\x01\n" +
 	"\fTokenRequest\x12\x12\n" +
 	"\x04slot\x18\x01 \x01(\rR\x04slot\x12!\n" +
 	"\fframework_id\x18\x02 \x01(\tR\vframeworkId\x12\x17\n" +

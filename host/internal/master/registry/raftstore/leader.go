@@ -91,6 +91,18 @@ func (s *Store) handOver(members []Member) bool {
 	return false
 }
 
+// HandOver asks another master to take over if this one leads, and waits until one has, or ctx ends.
+func (s *Store) HandOver(ctx context.Context) {
+	if s.raft.State() != raft.Leader || !s.handOver(s.Members(ctx)) {
+		return
+	}
+	for backoff.Sleep(ctx, 20*time.Millisecond) == nil {
+		if _, leader := s.raft.LeaderWithID(); leader != "" && string(leader) != s.id {
+			return
+		}
+	}
+}
+
 // watchLeader starts an election early if the leader's process seems to have ended: its lease is over, and its machine
 // refuses connections. So the election timeout can be long enough for a busy leader.
 func (s *Store) watchLeader() {
