@@ -23,6 +23,7 @@ func (f *Follower) Report() *replica.SettingsReport {
 // reportOf describes a daemon that has started with the state's running revision.
 func reportOf(m *clusterfile.Member, s clusterfile.State) replica.SettingsReport {
 	r := replica.SettingsReport{Machine: m.Machine, Host: m.Host, Revision: s.Kept.Number, Failure: s.Failure}
+	r.Unadopted = s.Kept.Number == 0 && m.HasLongFile()
 	if s.Trying != nil {
 		r.Failure = nil
 	}
