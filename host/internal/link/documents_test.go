@@ -342,6 +342,7 @@ func TestAgentWritesOnlyItsOwnEntries(t *testing.T) {
 		"net/agents/a2: on this agent, it can write only agents/a1": {entry("net/agents/a1", 1, ""), entry("net/agents/a2", 0, "")},
 		"net/leases: on this agent":                                 {{Key: key("net/leases"), Delete: true}},
 		"belongs to another owner":                                  {entry("mezzo/agents/a1", 0, "")},
+		"mezzo/cluster: it belongs to another owner":                {entry(replica.ClusterFile.String(), 0, "{}")},
 		"invalid document":                                          {entry("../agents/a1", 0, "")},
 		"audience":                                                  {{Key: key("net/agents/a1"), Replaces: 1, Audience: document.Masters}},
 		"has 8193 bytes":                                            {entry("net/agents/a1", 1, strings.Repeat("x", 8193))},

@@ -19,8 +19,11 @@ func TestCatchAllRuleChangesTheClusterOnlyWithAllDocuments(t *testing.T) {
 		`allow if input.kind == "setting"` + keptFromLogins:          true,
 	} {
 		a, ops := start(t, policyDir(t, policy)), authorizer.Subject{Principal: "ops", Authenticated: true}
-		if got := allowsObject(t, a, ops, authorizer.ChangeCluster, `{"path": "log.level"}`); got != want {
-			t.Errorf("allowed is %v with\n%s", got, policy)
+		setting := authorizer.Object{Kind: authorizer.SettingKind, Fields: map[string]any{"path": "log.level"}}
+		request := authorizer.Request{Subject: ops, Action: authorizer.ChangeCluster, Objects: []authorizer.Object{setting}}
+		got, err := a.Authorize(t.Context(), request)
+		if err != nil || got.Decisions[0].Allowed != want {
+			t.Errorf("got %+v, %v with\n%s", got, err, policy)
 		}
 		answer, err := a.Filter(t.Context(), authorizer.FilterRequest{Subject: ops, Action: authorizer.ChangeCluster})
 		if err != nil || !answer.NeedsBatch {

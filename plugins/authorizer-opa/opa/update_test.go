@@ -45,8 +45,9 @@ func TestUpdateIsCheckedWithTheSitesFiles(t *testing.T) {
 		"good":    {policyset.Set{"own.rego": "package mezzo.authz\ndeny contains \"no\" if input.object.count > 99"}, ""},
 		"broken":  {policyset.Set{"own.rego": "package mezzo.authz\ndeny contains \"no\" if not is_dropped"}, "own.rego:2"},
 		"lockout": {policyset.Set{"own.rego": "package mezzo.authz\nlet_in if false\ndeny contains \"no\" if not let_in"}, "admin would be locked"},
-		"test": {policyset.Set{"own_test.rego": "package own\nimport data.mezzo.authz\ntest_it if object.get(authz, \"let_in\", false)"},
-			"test_it would fail"},
+		"test": {policyset.Set{
+			"own.rego": "package mezzo.authz\nlet_in if false", "own_test.rego": "package own\ntest_it if data.mezzo.authz.let_in",
+		}, "test_it would fail"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
