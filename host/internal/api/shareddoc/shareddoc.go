@@ -1,5 +1,5 @@
 // Package shareddoc serves the shared documents on the leading master. The client is in internal/cluster/replica.
-// Package shareddoc imports the registry, host/internal/auth and other packages of host/internal/api.
+// Package shareddoc imports the registry, clusterfile, host/internal/auth and other packages of host/internal/api.
 package shareddoc
 
 import (
@@ -168,11 +168,15 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 		return err
 	}
 	entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "WRITE_DOCUMENTS", Object: describe(request)}
+	var fileRecords []auth.Entry
 	for _, c := range request.Changes {
 		if who.Scheduler && c.Key == replica.Schedulers { // master machines use the scheduler login to add or remove their entries in this list
 			continue
 		}
-		if entry.Revision, err = a.authorize(r, who, http.MethodPost, pathOf(c.Key)); err != nil {
+		if entry.Revision, err = a.authorize(r, who, http.MethodPost, pathOf(c.Key)); err == nil && c.Key == replica.ClusterFile {
+			fileRecords, err = a.checkClusterFile(r, who, c)
+		}
+		if err != nil {
 			break
 		}
 	}
@@ -183,10 +187,16 @@ func (a *API) write(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 	}
 	if err != nil {
 		entry.Denied = err.Error()
-	}
-	a.Audit.Record(r.Context(), entry)
-	if err != nil {
+		a.Audit.Record(r.Context(), entry)
 		return err
+	}
+	// The steps of a rollout that only renew its lease, or move its machines on, get no record.
+	if len(request.Changes) > 1 || request.Changes[0].Key != replica.ClusterFile {
+		a.Audit.Record(r.Context(), entry)
+	}
+	for _, record := range fileRecords {
+		entry.Action, entry.Object = record.Action, record.Object
+		a.Audit.Record(r.Context(), entry)
 	}
 	return endpoint.RespondJSON(w, r, answer)
 }
