@@ -99,7 +99,6 @@ func (m *Member) layers(source []byte, r Revision) ([]Layer, error) {
 		if value, _ := follow.Expr.Value(nil); !value.RawEquals(cty.True) {
 			return nil, hclfile.NewError(mistake(follow.SrcRange, "Invalid value for "+followAttribute, "It can only be true."), nil)
 		}
-		delete(own.Body.Attributes, followAttribute)
 	case r.Number == 0:
 		return []Layer{own}, nil
 	default:
@@ -110,6 +109,7 @@ func (m *Member) layers(source []byte, r Revision) ([]Layer, error) {
 			return nil, err
 		}
 	}
+	delete(own.Body.Attributes, followAttribute)
 	shared, err := m.sharedLayers(r)
 	if err != nil {
 		return nil, err
