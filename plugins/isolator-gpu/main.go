@@ -19,7 +19,7 @@ func main() {
 }
 
 func open(ctx context.Context, host sdk.Host, c gpu.Config) (*gpu.Isolator, error) {
-	driver, err := nvidia.Open(c.DriverRoot, host.Logger)
+	driver, err := nvidia.Open(c, host.Logger)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func open(ctx context.Context, host sdk.Host, c gpu.Config) (*gpu.Isolator, erro
 		return nil, err
 	}
 	go func() {
-		if driver.AwaitStart(context.WithoutCancel(ctx)) { // GPUs are only found at the start
+		if i.AwaitLateAnswer() || driver.AwaitStart(context.WithoutCancel(ctx)) { // GPUs are only found at the start
 			host.Logger.Info("NVIDIA's driver has become available; exiting so that the agent restarts the plugin")
 			os.Exit(0)
 		}

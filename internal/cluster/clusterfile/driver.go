@@ -1,17 +1,23 @@
 package clusterfile
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 )
 
 // wantsGPUs reports whether the agent's defaults have the plugin isolator-gpu. An agent that has had GPUs keeps the plugin when
 // the driver vanishes, because the plugin reports them as missing, so that the agent can keep its tasks.
-func (m *Member) wantsGPUs() bool {
+func (m *Member) wantsGPUs() bool { return (hasDriver() || m.hasHadGPUs()) && m.canStartGPUPlugin() }
+
+// canStartGPUPlugin reports whether isolator-gpu is installed and in the lock file. A build without a C compiler lacks it.
+func (m *Member) canStartGPUPlugin() bool {
 	self, err := os.Executable()
-	return err == nil && exists(filepath.Join(filepath.Dir(self), "isolator-gpu")) && (hasDriver() || m.hasHadGPUs())
+	lock, _ := os.ReadFile(strings.TrimSuffix(m.OwnFile, ".hcl") + ".lock.json") // without the file, no plugin is locked
+	return err == nil && exists(filepath.Join(filepath.Dir(self), "isolator-gpu")) && bytes.Contains(lock, []byte(`"isolator gpu"`))
 }
 
 // hasDriver reports whether the library of NVIDIA's driver is installed.
@@ -22,7 +28,7 @@ func hasDriver() bool {
 
 // hasHadGPUs reports whether isolator-gpu has ever found GPUs for the agent.
 func (m *Member) hasHadGPUs() bool {
-	return exists(filepath.Join(m.Folder, "plugins", "isolator", "gpu", "gpus.json"))
+	return exists(filepath.Join(m.Folder, "plugins", "isolator-gpu", "gpus.json"))
 }
 
 func exists(path string) bool {

@@ -30,6 +30,7 @@ import (
 type Config struct {
 	Devices    []string `config:"devices" doc:"The GPUs that tasks may use, by UUID (GPU-..., MIG-...) or by index (0, or 0:1 for a MIG device), as nvidia-smi -L shows them. Without it, all of them. Prefer UUIDs: indexes can change when a GPU fails."`
 	DriverRoot string   `config:"driver_root" default:"/" doc:"Folder in which NVIDIA's driver is installed, with its usr and dev, such as /run/nvidia/driver for a driver that runs in a container."`
+	Optional   bool     `config:"optional" doc:"Start without GPUs if the driver is missing, doesn't work or finds none, and keep trying the driver."`
 }
 
 // GPU is a GPU, or a MIG device: a part of a GPU that works like one.
@@ -78,6 +79,15 @@ type Isolator struct {
 	cleanups sync.Map
 
 	attributes map[string]string
+	// late gets the answer of a driver that was too slow at the start. It's nil if the driver has answered in time.
+	late <-chan answer
+}
+
+// answer is the result of Driver.Find.
+type answer struct {
+	found   []GPU
+	unknown []string
+	err     error
 }
 
 // startTimeout is how long the driver may take at the start. The agent waits for 30 seconds.
@@ -87,11 +97,6 @@ const startTimeout = 20 * time.Second
 func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator, error) {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	type answer struct {
-		found   []GPU
-		unknown []string
-		err     error
-	}
 	answers := make(chan answer, 1)
 	go func() {
 		var a answer
@@ -99,21 +104,23 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 		answers <- a
 	}()
 	var a answer
+	var late <-chan answer
 	select {
 	case a = <-answers:
 	case <-ctx.Done():
-		return nil, sdk.Errorf(sdk.Unavailable, "NVIDIA's driver hasn't answered for %v", startTimeout)
+		late, a.err = answers, sdk.Errorf(sdk.Unavailable, "NVIDIA's driver hasn't answered for %v", startTimeout)
 	}
 	i := &Isolator{driver: driver, root: c.DriverRoot, log: host.Logger, memory: recall(host.DataDir, c.Devices), ledger: newLedger(a.found)}
+	i.late = late
 	missing := i.memory.missing(a.found)
-	if a.err != nil && len(missing) == 0 { // an agent that has had GPUs starts without them, so that it can recover its tasks
-		return nil, a.err
-	}
 	if len(a.unknown) > 0 && len(missing) < len(a.unknown) {
 		return nil, sdk.ConfigError(sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPU %s; `nvidia-smi -L` lists them", strings.Join(a.unknown, ", ")), "devices")
 	}
-	if len(a.found)+len(missing) == 0 {
-		return nil, sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPUs; remove this plugin from the configuration")
+	if len(a.found)+len(missing) == 0 { // an agent that has had GPUs starts without them, so that it can recover its tasks
+		if !c.Optional {
+			return nil, cmp.Or(a.err, sdk.Errorf(sdk.FailedPrecondition, "this machine has no GPUs; remove this plugin from the configuration"))
+		}
+		i.log.Warn("no GPUs found; starting without them", "error", a.err)
 	}
 	if i.attributes = attributes(a.found); len(missing) > 0 && i.memory.Attributes != nil {
 		i.attributes = i.memory.Attributes // the GPUs may come back while the agent runs, and it takes attributes only at its start
@@ -126,6 +133,14 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 	case <-ctx.Done():
 	}
 	return i, nil
+}
+
+// AwaitLateAnswer returns false at once if the driver has answered in time at the start. Otherwise, it returns true when the driver answers.
+func (i *Isolator) AwaitLateAnswer() bool {
+	if i.late != nil {
+		<-i.late
+	}
+	return i.late != nil
 }
 
 // check measures a GPU. It returns an error if no task should get it.

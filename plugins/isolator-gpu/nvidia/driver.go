@@ -32,8 +32,8 @@ type Driver struct {
 	log       *slog.Logger
 	libraries lookup.Locator
 	nvml      nvml.Interface
-	file      string // of nvml
-	down      error  // why NVML hasn't started
+	file      string       // of nvml
+	start     func() error // starts NVML at the first call, which can hang; the error says why NVML is down
 	cuda      int
 	faults    faults
 	modprobes singleflight.Group  // by arguments
@@ -47,37 +47,47 @@ type Driver struct {
 // library is NVML.
 const library = "libnvidia-ml.so.1"
 
-// Open loads the driver's library from the folder in which the driver is installed. If the library can't reach the kernel module,
-// Find says so.
-func Open(root string, log *slog.Logger) (*Driver, error) {
-	if !filepath.IsAbs(root) {
-		return nil, sdk.ConfigError(fmt.Errorf("%q isn't an absolute path", root), "driver_root")
+// Open finds the driver's library in the folder in which the driver is installed. If the library can't reach the kernel module,
+// or an optional driver has no library, Find says so.
+func Open(c gpu.Config, log *slog.Logger) (*Driver, error) {
+	if !filepath.IsAbs(c.DriverRoot) {
+		return nil, sdk.ConfigError(fmt.Errorf("%q isn't an absolute path", c.DriverRoot), "driver_root")
 	}
-	d := &Driver{root: filepath.Clean(root), log: log, drm: map[string][]string{}}
+	d := &Driver{root: filepath.Clean(c.DriverRoot), log: log, drm: map[string][]string{}}
 	d.libraries = lookup.NewLibraryLocator(lookup.WithLogger(logger{log}), lookup.WithRoot(d.root))
 	file, err := d.installed()
-	if err != nil {
+	if err != nil && !c.Optional {
 		return nil, sdk.ConfigError(err, "driver_root")
 	}
 	d.nvml, d.file = nvml.New(nvml.WithLibraryPath(file)), file
+	d.start = sync.OnceValue(func() error {
+		if err != nil {
+			return err
+		}
+		return d.startNVML()
+	})
+	return d, nil
+}
+
+func (d *Driver) startNVML() error {
 	switch ret := d.nvml.Init(); ret {
 	case nvml.SUCCESS:
 		version, _ := d.nvml.SystemGetCudaDriverVersion() // such as 12040, or 0
 		d.cuda = version / 1000
-		d.faults.follow(d.nvml, log)
+		d.faults.follow(d.nvml, d.log)
+		return nil
 	case nvml.ERROR_LIB_RM_VERSION_MISMATCH:
-		d.down = mismatch(file)
+		return mismatch(d.file)
 	default:
-		d.down = sdk.Errorf(sdk.FailedPrecondition, "start NVIDIA's driver with %s: %w; check that `nvidia-smi` works", file, ret)
+		return sdk.Errorf(sdk.FailedPrecondition, "start NVIDIA's driver with %s: %w; check that `nvidia-smi` works", d.file, ret)
 	}
-	return d, nil
 }
 
-// AwaitStart returns false at once if NVML has started. Otherwise, it keeps trying, and returns true when a new process has a chance:
+// AwaitStart returns false if NVML has started. Otherwise, it keeps trying, and returns true when a new process has a chance:
 // NVML starts, or another version of it is installed. d itself stays down.
 func (d *Driver) AwaitStart(ctx context.Context) bool {
 	pause := backoff.Backoff{First: time.Second, Last: 15 * time.Second}
-	for d.down != nil && pause.Wait(ctx) == nil {
+	for d.start() != nil && pause.Wait(ctx) == nil {
 		if file, err := d.installed(); err == nil && (file != d.file || d.nvml.Init() == nvml.SUCCESS) {
 			return true
 		}
@@ -105,7 +115,7 @@ func mismatch(file string) error {
 // module, because no program can start to use a GPU then.
 func (d *Driver) describer() (nvcdi.Interface, error) {
 	file, err := d.installed()
-	if err = cmp.Or(d.down, err); err != nil {
+	if err = cmp.Or(d.start(), err); err != nil {
 		return nil, err
 	}
 	d.mu.Lock()

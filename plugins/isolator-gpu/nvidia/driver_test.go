@@ -31,7 +31,7 @@ func TestDriver(t *testing.T) {
 	gpus[0].Node = -1
 	stand := nvml.Install(t, gpus...)
 	nvml.DivideGPUs(t, stand, gpus...)
-	d, err := Open(stand.Root, slog.New(slog.DiscardHandler))
+	d, err := Open(gpu.Config{DriverRoot: stand.Root}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 
 type gpuSettings struct {
 	DriverRoot string `json:"driver_root"`
+	Optional   bool   `json:"optional"`
 }
 
 const nvidiaProc = "/proc/driver/nvidia"
@@ -35,13 +36,20 @@ func (m machine) checkGPUs(c *gpuSettings) []Finding {
 	version := driverVersion.FindStringSubmatch(m.read(nvidiaProc + "/version"))
 	switch {
 	case c == nil && version != nil:
-		return []Finding{warning("", `NVIDIA's driver is loaded, but no GPUs are offered: add plugin "isolator" "gpu" {} to the configuration`)}
+		return []Finding{warning("", `NVIDIA's driver is loaded, but no GPUs are offered: add plugin "isolator" "gpu" {}, as docs/gpus.md describes`)}
 	case c == nil:
 		return []Finding{fine("isolator-gpu isn't configured")}
+	case version == nil && c.Optional:
+		return []Finding{warning("modprobe nvidia", "NVIDIA's kernel module isn't loaded, so no GPUs are offered")}
 	case version == nil:
 		return []Finding{failure("modprobe nvidia", "NVIDIA's kernel module isn't loaded; if modprobe can't find it, install the driver")}
 	}
 	found := slices.Concat(m.checkNVML(c.DriverRoot, version[1]), m.checkDeviceFiles(c.DriverRoot))
+	for i := range found {
+		if c.Optional { // the agent works without its GPUs, so they must not fail init or join
+			found[i].State = Warning
+		}
+	}
 	return orOK(found, "driver %s, GPUs: %d", version[1], len(m.glob(nvidiaProc+"/gpus/*")))
 }
 

@@ -94,7 +94,7 @@ func TestMachine(t *testing.T) {
 			maps.Copy(files, c.changes)
 			m := machineWith(t, files)
 			expect(t, c.want, m.checkKernel(true), m.checkSysctls(), m.checkCgroups(&cgroupSettings{"/sys/fs/cgroup"}),
-				m.checkCNI(&cniSettings{"/etc/cni/net.d", []string{"/opt/cni/bin", "/usr/lib/cni"}}), m.checkGPUs(&gpuSettings{"/"}))
+				m.checkCNI(&cniSettings{"/etc/cni/net.d", []string{"/opt/cni/bin", "/usr/lib/cni"}}), m.checkGPUs(&gpuSettings{DriverRoot: "/"}))
 		})
 	}
 }
