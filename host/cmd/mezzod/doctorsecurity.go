@@ -68,6 +68,14 @@ func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, 
 	if err != nil {
 		return nil, err
 	}
+	machines, err := fleet.ReadMachines(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	sources := map[string]doctor.Source{}
+	for _, d := range machines {
+		sources[d.AgentID] = doctor.SourceOf(d.Settings)
+	}
 	agents, indexes := make([]doctor.Daemon, len(listed)), make([]int, len(listed))
 	for i := range indexes {
 		indexes[i] = i
@@ -76,6 +84,7 @@ func askAgentsSettings(ctx context.Context, c *client.Client) ([]doctor.Daemon, 
 		a := listed[i]
 		if agents[i] = (doctor.Daemon{Name: a.Name, Err: a.Err}); a.Err == nil {
 			agents[i] = askSettings(ctx, c, a.Name, "/agents/"+url.PathEscape(a.ID))
+			agents[i].Source = sources[a.ID]
 		}
 		return nil
 	})

@@ -41,6 +41,8 @@ type Daemon struct {
 	// Flags holds the daemon's settings, as reported by /flags.
 	Flags   map[string]string
 	Plugins []plugin.Status
+	// Source is only known for agents.
+	Source Source
 	// Err is set if the daemon couldn't be queried.
 	Err error
 }

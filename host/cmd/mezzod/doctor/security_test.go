@@ -23,6 +23,7 @@ func TestSecurityFindings(t *testing.T) {
 		d.Name = "m2"
 		return Cluster{Agents: []Daemon{d}}
 	}
+	contained := []plugin.Status{{Kind: "isolator", Name: "linux"}}
 	apart := []string{"cluster"}
 	for _, test := range []struct {
 		name    string
@@ -36,6 +37,8 @@ func TestSecurityFindings(t *testing.T) {
 		{"no logins", agent(Daemon{Flags: map[string]string{"authentication": "[]"}}), Error, "on m2: nobody has to sign in"},
 		{"no containers", agent(Daemon{}), Error, "on m2: tasks don't run in Linux containers"},
 		{"no cgroups", agent(Daemon{Plugins: []plugin.Status{{Kind: "isolator", Name: "linux"}}}), Error, `plugin "isolator" "cgroups" {`},
+		{"not adopted", agent(Daemon{Source: LongFile, Plugins: contained}), Error, "This release's defaults prevent that"},
+		{"adopted", agent(Daemon{Source: ClusterFile, Plugins: contained}), Error, "In the cluster's file, add to the block agent: private_files"},
 		{"any network", teams(map[string]team.Team{"old": {Members: []string{"admin", "bob"}}, "new": {Networks: apart}}), Error, "old may use any"},
 		{"only administrators", teams(map[string]team.Team{"default": {Members: []string{"admin", "group:sre"}}}), OK, "no team has a right"},
 		{"host", teams(map[string]team.Team{"spark": {Networks: []string{"host"}}}), Warning, "spark may use the machines' own network"},

@@ -5,21 +5,47 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
 const (
-	restartAgent = "systemctl restart mezzo-agent    # tasks keep running"
-	lockAgent    = "mezzo plugin lock /etc/mezzo/agent.hcl && " + restartAgent
+	lockAgent    = "mezzo plugin lock /etc/mezzo/agent.hcl && systemctl restart mezzo-agent    # tasks keep running"
+	adoptCluster = "mezzo cluster adopt"
+	applyCluster = "mezzo cluster export >cluster.hcl; $EDITOR cluster.hcl; mezzo cluster apply cluster.hcl"
 )
 
-// protection is a security setting or plugin that `mezzo cluster init` and `mezzo cluster join` turn on for an agent.
+// Source says where a daemon's settings come from.
+type Source int
+
+const (
+	// OwnFile means that the daemon was set up by hand, and has only its own file.
+	OwnFile Source = iota
+	// LongFile means that the daemon is from init or join, and that the cluster has no file yet.
+	LongFile
+	// ClusterFile means that the daemon has the release's defaults and the cluster's file, too.
+	ClusterFile
+)
+
+// SourceOf returns the source of a daemon's settings from its report, which may be nil.
+func SourceOf(report *replica.SettingsReport) Source {
+	switch {
+	case report == nil:
+		return OwnFile
+	case report.Revision == 0:
+		return LongFile
+	default:
+		return ClusterFile
+	}
+}
+
+// protection is a security setting or plugin that the release's defaults turn on for an agent.
 type protection struct {
 	lacks func(Daemon) bool
 	// effect describes what tasks can do if the protection is off.
 	effect string
-	// change says what to write into the agent's file, and fix is the command that applies the change.
-	change, fix string
+	// change says what to write into a configuration.
+	change string
 }
 
 // agentSetting returns a protection that is enabled by a line in the agent block.
@@ -27,7 +53,7 @@ func agentSetting(line, effect string) protection {
 	name, _, _ := strings.Cut(line, " ")
 	return protection{
 		lacks:  func(d Daemon) bool { return slices.Contains([]string{"", "false", "0"}, d.Flags[name]) },
-		effect: effect, change: "add to the block agent: " + line, fix: restartAgent,
+		effect: effect, change: "add to the block agent: " + line,
 	}
 }
 
@@ -36,7 +62,7 @@ func isolator(name, effect string, lines ...string) protection {
 	block := fmt.Sprintf("plugin \"isolator\" %q {\n  config {\n    %s\n  }\n}", name, strings.Join(lines, "\n    "))
 	return protection{
 		lacks:  func(d Daemon) bool { return d.plugin("isolator", name) == nil },
-		effect: effect, change: "add:\n" + block, fix: lockAgent,
+		effect: effect, change: "add:\n" + block,
 	}
 }
 
@@ -48,7 +74,7 @@ func pluginSetting(kind, name, line, effect string) protection {
 			p := d.plugin(kind, name)
 			return p != nil && !slices.Contains(p.Settings, setting)
 		},
-		effect: effect, change: fmt.Sprintf("add to the block config of plugin %q %q: %s", kind, name, line), fix: lockAgent,
+		effect: effect, change: fmt.Sprintf("add to the block config of plugin %q %q: %s", kind, name, line),
 	}
 }
 
@@ -67,9 +93,9 @@ func protections() []protection {
 		{
 			lacks:  func(d Daemon) bool { return d.plugin("isolator", "cluster") == nil },
 			effect: `tasks can't have the network "cluster", which keeps teams' traffic apart`,
-			change: `add plugin "isolator" "cluster", as docs/networks.md describes`, fix: lockAgent,
+			change: `add plugin "isolator" "cluster", as docs/networks.md describes`,
 		},
-		pluginSetting("isolator", "cluster", "blocked_ranges = "+network.MetadataRanges, "tasks can reach a cloud's metadata service"),
+		pluginSetting("isolator", "cluster", "blocked_ranges = "+clusterfile.MetadataRanges, "tasks can reach a cloud's metadata service"),
 		pluginSetting("isolator", "cluster", "reserved_ports = [5050, 5051, 5052, 5053, 5054, 5055, 5056, 5057]", "a task can get a daemon's port"),
 	}
 }
@@ -93,9 +119,25 @@ func checkAgents(agents []Daemon) (found []Finding) {
 		found = append(found, failure("", problem, list(plain)))
 	}
 	for _, p := range protections() {
-		if names := namesOf(contained, p.lacks); len(names) > 0 {
-			found = append(found, failure(p.fix, "on %s: %s\nIn /etc/mezzo/agent.hcl, %s", list(names), p.effect, p.change))
-		}
+		found = append(found, p.check(contained)...)
 	}
 	return orOK(found, "all agents have the protections of a new machine")
+}
+
+// check returns a finding for the agents that lack the protection. The advice depends on where each agent's settings come from.
+func (p protection) check(agents []Daemon) (found []Finding) {
+	for _, advice := range []struct {
+		source    Source
+		text, fix string
+	}{
+		{LongFile, "This release's defaults prevent that, unless a machine's own file turns them off.", adoptCluster},
+		{ClusterFile, "In the cluster's file, " + p.change +
+			"\nA machine's own file wins; there, `mezzo config show /etc/mezzo/agent.hcl` says what turns it off.", applyCluster},
+		{OwnFile, "In /etc/mezzo/agent.hcl, " + p.change, lockAgent},
+	} {
+		if names := namesOf(agents, func(d Daemon) bool { return d.Source == advice.source && p.lacks(d) }); len(names) > 0 {
+			found = append(found, failure(advice.fix, "on %s: %s\n%s", list(names), p.effect, advice.text))
+		}
+	}
+	return found
 }
