@@ -154,7 +154,7 @@ func TestFreshAnswerWinsInAFullRange(t *testing.T) {
 		cluster 1
 		mv /run/bin/fetch /run/bin/mezzo-fetch
 		grep "isn't a static program" out1
-		on 1 sed -i 's|range = .*|range = "10.64.0.0/30"\nblock_size = 4|' $dir/master.hcl
+		printf 'plugin "hook" "cluster" {\n config {\n range = "10.64.0.0/30"\n block_size = 4\n }\n}\n' | on 1 tee -a $dir/master.hcl >/dev/null
 		restart master 1
 		teams shop
 		{ app api one; app web web; app idle idle; } | as shop-dev job run -

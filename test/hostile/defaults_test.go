@@ -5,7 +5,6 @@ package hostile
 import (
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -16,20 +15,15 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// ownSettings are the settings that say where a daemon is and how it joins its cluster. Each test cluster sets them itself.
-var ownSettings = []string{
-	"listen", "agent_listen", "raft_listen", "data_dir", "work_dir", "masters", "enrolled", "raft_key_file", "join_key_file",
-	"resources",
-}
-
-// defaults are the settings that `mezzo cluster init` writes.
+// defaults are the settings that the release gives a machine from `mezzo cluster init`.
 type defaults struct {
 	// settings holds the lines of the "master" and "agent" blocks, keyed by block name and then by setting name.
 	settings map[string]map[string]string
-	// plugins holds the volume and isolator plugins, except for isolator-cluster.
+	// plugins holds the volume and isolator plugins, except for isolator-cluster and isolator-gpu.
 	plugins []pluginBlock
 }
 
@@ -106,7 +100,11 @@ func readDefaults(t *testing.T) defaults {
 
 func (d *defaults) read(t *testing.T, path string) {
 	t.Helper()
-	source, err := os.ReadFile(path)
+	member, err := clusterfile.MemberOf(path)
+	if member == nil {
+		t.Fatalf("%s doesn't follow the cluster's file: %v", path, err)
+	}
+	source, err := member.Defaults()
 	file, problems := hclsyntax.ParseConfig(source, path, hcl.InitialPos)
 	if err != nil || problems.HasErrors() {
 		t.Fatal(err, problems)
@@ -116,11 +114,11 @@ func (d *defaults) read(t *testing.T, path string) {
 		case block.Type != "plugin":
 			d.settings[block.Type] = map[string]string{}
 			for name, attribute := range block.Body.Attributes {
-				if !slices.Contains(ownSettings, name) {
+				if name != "resources" { // each test cluster sets its own
 					d.settings[block.Type][name] = string(attribute.Range().SliceBytes(source))
 				}
 			}
-		case block.Labels[0] == "volume" || block.Labels[0] == "isolator" && block.Labels[1] != "cluster":
+		case block.Labels[0] == "volume" || block.Labels[0] == "isolator" && !slices.Contains([]string{"cluster", "gpu"}, block.Labels[1]):
 			body := source[block.OpenBraceRange.End.Byte:block.CloseBraceRange.Start.Byte]
 			d.plugins = append(d.plugins, pluginBlock{block.Labels[0], block.Labels[1], string(body)})
 		}

@@ -105,9 +105,9 @@ func TestRevokedMachineLosesAllItsAgents(t *testing.T) {
 		cluster 2
 		teams shop
 		server db m2 | as shop-dev job run -
-		on 2 sh -c "mkdir $dir/twin; cp -a $dir/agent/joined*.pem $dir/twin/; cp $dir/agent.lock.json $dir/twin.lock.json
-			sed -e 's/:505\([14]\)/:605\1/' -e 's,$dir/agent\",$dir/twin\",' $dir/agent.hcl >$dir/twin.hcl"
-		on 2 unshare -u sh -c "hostname twin; exec mezzod agent $dir/twin.hcl" >twin.log 2>&1 &
+		on 2 sh -c "mkdir -p $dir/twin/agent; cp -a $dir/agent/joined*.pem $dir/twin/agent/; cp $dir/agent.lock.json $dir/machine.json $dir/twin/
+			sed -e 's/:505\([14]\)/:605\1/' -e 's,$dir/agent\",$dir/twin/agent\",' $dir/agent.hcl >$dir/twin/agent.hcl"
+		on 2 unshare -u sh -c "hostname twin; exec mezzod agent $dir/twin/agent.hcl" >twin.log 2>&1 &
 		eventually '[ $(leases | jq -s length) = 3 ]'
 
 		on 2 mezzo cluster leave --dir $dir --yes

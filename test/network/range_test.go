@@ -57,7 +57,7 @@ func TestMachinesGetTheNetwork(t *testing.T) {
 		token=$(as admin cluster token)
 
 		serve 2 join $(as admin cluster token --master)
-		on 2 grep -hw -e range -e endpoint -e default_network $dir/{master,agent,jobs}.hcl | grep -v '#' | xargs
+		{ on 2 mezzo config show $dir/master.hcl; on 2 mezzo config show $dir/agent.hcl; } | grep -w -e range -e endpoint
 
 		echo one machine lacks WireGuard, and another root
 		[ ! -d /sys/module/wireguard ] && for program in /usr/bin/wireguard{,-go}; do [ ! -e $program ] || on 3 mount --bind /dev/null $program; done
@@ -86,8 +86,9 @@ func TestMachinesGetTheNetwork(t *testing.T) {
 		reset 2 1
 		serve 1 init --network-range none
 		serve 2 join $(on 1 mezzo cluster token --master)
-		if on 2 grep '"cluster"' $dir/{master,agent,jobs}.hcl; then false; fi`,
-		`^range = 10\.48\.0\.0/12 endpoint = 10\.7\.0\.2:5054 default_network = cluster$`, `containers need root`, `^agents on the network: 3$`,
+		for daemon in master agent; do on 2 mezzo config show $dir/$daemon.hcl; done >shown
+		if grep '"cluster"' shown; then false; fi`,
+		`range += "10\.48\.0\.0/12"`, `endpoint += "10\.7\.0\.2:5054"`, `containers need root`, `^agents on the network: 3$`,
 		`^10\.48\.\d+\.\d+$`, `^member: .*mzw.*table`)
 }
 

@@ -166,7 +166,6 @@ func TestRayGPUsAndHead(t *testing.T) {
 	runPool(t, shared, "--resources cpus:4", fmt.Sprintf("driver=%q", driver.Root)+rayPrelude+`
 		cp shared/isolator-gpu /run/bin
 		printf 'plugin "isolator" "gpu" {\n config { driver_root = "%s" }\n}\n' $driver | on 2 tee -a $dir/agent.hcl >/dev/null
-		on 2 sed -i '/^agent {/a reconfiguration_policy = "additive"' $dir/agent.hcl
 		on 2 mezzo plugin lock $dir/agent.hcl >/dev/null
 		restart agent 2
 		printf 'team "red" {\n members = ["red-dev"]\n users = ["daemon"]\n gpus = true\n}' >teams.hcl

@@ -8,8 +8,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// `mezzo doctor --security` finds nothing missing in a new cluster. With an agent configuration from release 0.2.0, it
-// lists each line that a new machine has and the old configuration lacks.
+// `mezzo doctor --security` finds nothing missing in a new cluster. With the files that release 0.2.0 wrote, it
+// lists what is missing, and one command adds it.
 func TestDoctorListsWhatAClusterLacks(t *testing.T) {
 	t.Parallel()
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
@@ -21,31 +21,25 @@ func TestDoctorListsWhatAClusterLacks(t *testing.T) {
 		on 1 mezzo user add alice >alice
 		refused 'only administrators' on 1 mezzo doctor --security --principal alice --secret-file alice
 
-		on 1 cat $dir/agent.hcl >new.hcl
-		{
-			sed -E '/^plugin "isolator"/,$d; /^ *(private_files|seccomp_without_image|fetcher_isolation) /d' new.hcl
-			echo 'plugin "isolator" "cgroups" {}'
-			echo 'plugin "volume" "local" {}'
-			printf 'plugin "isolator" "cluster" {\n config {\n endpoint = "10.7.0.1:5054"\n }\n}\n'
-		} >old.hcl
-		use() {
-			signal 1 INT
-			on 1 cp $1 $dir/agent.hcl
-			on 1 mezzo plugin lock $dir/agent.hcl
-			serve 1 init
-			on 1 mezzo wait --agents 1
-		}
-		use old.hcl
+		signal 1 INT
+		on 1 sed -i '/^follow_cluster/d' $dir/agent.hcl
+		printf 'plugin "%s" "%s" {}\n' isolator cgroups volume local | on 1 tee -a $dir/agent.hcl >/dev/null
+		printf 'plugin "authorizer" "opa" {\n user = "dynamic"\n config { shared = true }\n}\n' | on 1 tee -a $dir/agent.hcl >/dev/null
+		on 1 sed -i '/^agent {/a max_output_size = "50MiB"' $dir/agent.hcl
+		on 1 cat $dir/machine.json | jq 'del(.traits, .offered_ports)' >record.json
+		on 1 cp record.json $dir/machine.json
+		on 1 sed -i '/^follow_cluster/d' $dir/master.hcl
+		printf 'plugin "%s" "%s" {\n user = "dynamic"\n config { %s }\n}\n' allocator drf 'record_usage = true' authorizer opa 'shared = true' \
+			hook cluster "range = $(jq .network_range record.json)" | on 1 tee -a $dir/master.hcl >/dev/null
+		serve 1 init
 		echo 'team "lab" { networks = ["*"] }' >teams.hcl
 		on 1 mezzo team apply --yes teams.hcl
 		refused '^error +teams +lab may use any network' on 1 mezzo doctor --security
 		cat refusal
-		lines() { grep -E '^ *[a-z_]+ += ' $1 | tr -s ' ' | sed 's/^ //' | sort -u; }
-		comm -23 <(lines new.hcl) <(lines old.hcl) >added
-		(($(wc -l <added) >= 10))
-		while read -r line; do grep -qF "$line" refusal || { echo "it doesn't name: $line"; false; }; done <added
 
-		use new.hcl
+		on 1 mezzo cluster adopt --yes --healthy-for 1s
+		eventually "on 1 grep ^follow_cluster $dir/agent.hcl"
+		on 1 grep '"cgroups"' $dir/agent.hcl.before-adopt
 		printf 'job "open" {\n task {\n networks = ["host"]\n command = "sleep 1000"\n }\n}\n' | on 1 mezzo job run --team lab -
 		echo 'team "lab" { networks = ["cluster"] }' >teams.hcl
 		on 1 mezzo team apply --yes teams.hcl
@@ -53,6 +47,7 @@ func TestDoctorListsWhatAClusterLacks(t *testing.T) {
 		on 1 mezzo job stop --team lab open
 		on 1 mezzo doctor --security -o json`,
 		`mezzo doctor --security`, `^ok +agents`, `^warning +teams +lab, web can use all`, `^error +agents +on m1: tasks without an image`,
+		`^ +\$ mezzo cluster adopt$`,
 		`^Warning: lab has 1 running task that couldn't start again, such as .*open.*network host`, `"ok": true`)
 }
 

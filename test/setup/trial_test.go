@@ -115,7 +115,7 @@ func TestTrialOnlyWarnsOfWhatIsMissing(t *testing.T) {
 
 		on 2 mount -t ramfs ramfs /var/lib # it has no ID-mapped mounts
 		on 2 mkdir -p $dir
-		on 1 cat $dir/agent.hcl | on 2 tee $dir/agent.hcl >/dev/null
+		for file in agent.hcl machine.json; do on 1 cat $dir/$file | on 2 tee $dir/$file >/dev/null; done
 		doctor 2 | grep -A2 namespaces || true`,
 		`^The cluster is ready`, `^ok +container .*, in a user namespace\nwarning +volume +a container can't have a local volume`,
 		`^warning +container +no container was tried: .*may not use the image`,

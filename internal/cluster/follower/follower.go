@@ -68,6 +68,8 @@ type Follower struct {
 	check      *replica.SettingsCheck
 	// deadline is when the attempt ends, if there is one.
 	deadline, lastFailure, lastContact time.Time
+	// nextShortening is the earliest time at which shortenFiles looks at the files again.
+	nextShortening time.Time
 	// obstacle says why the daemon hasn't got or saved a confirmation. It's nil if the masters simply haven't given one.
 	obstacle error
 }

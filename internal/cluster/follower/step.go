@@ -69,6 +69,19 @@ func (f *Follower) step(ctx context.Context) error {
 	return nil
 }
 
+// shortenFiles makes the files from an earlier release's init say what the machine runs, once the cluster has its file for good.
+// Only the agent may write to their folder. It looks again now and then, since the machine's other daemons may be behind.
+func (f *Follower) shortenFiles(d clusterfile.Document) {
+	if f.member.Daemon != clusterfile.Agent || d.Current.Number == 0 || len(d.Assignments) > 0 || time.Now().Before(f.nextShortening) {
+		return
+	}
+	f.nextShortening = time.Now().Add(time.Minute)
+	if err := f.member.ShortenFiles(); err != nil {
+		f.log.Warn("files not shortened; `mezzo config show` says which of their lines apply", "error", err)
+		f.nextShortening = time.Now().Add(24 * time.Hour)
+	}
+}
+
 // listen acts on the document, if the daemon is in contact with the masters. The copy on disk may be outdated, and proves nothing.
 func (f *Follower) listen(ctx context.Context, d *Daemon) {
 	ctx, cancel := f.limit(ctx)
@@ -83,6 +96,7 @@ func (f *Follower) listen(ctx context.Context, d *Daemon) {
 	want := document.AssignmentOf(f.member.Machine)
 	switch decide(f.state, want, time.Since(f.lastFailure)) {
 	case stay:
+		f.shortenFiles(document)
 	case try:
 		f.try(ctx, d, attemptOf(want))
 	case keep:

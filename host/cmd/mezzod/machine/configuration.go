@@ -16,9 +16,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 )
 
-// authorizer is the name of the authorizer plugin in the templates below. It owns the shared policies.
+// authorizer is the name of the authorizer plugin in the defaults. It owns the shared policies.
 const authorizer = "opa"
 
 // In these templates, each $NAME is replaced with an HCL value.
@@ -47,17 +48,7 @@ master {
     scheduler_key_file = $KEY
   }
 }
-
-# Divides the agents' resources among the frameworks.
-plugin "allocator" "drf" {
-  $PLUGIN_USER
-
-  config {
-    # Keeps the figures for 'mezzo usage'.
-    record_usage = true
-  }
-}
-` + authorizerBlock
+`
 
 	agentFile = `# This machine's agent. You can edit this file; then restart the agent.
 # $RESTART
@@ -70,25 +61,16 @@ agent {
   masters  = $MASTERS
   enrolled = true
 
-  # Rotates each task's stdout and stderr. Five full files of each are kept.
-  max_output_size = "50MiB"
-
-  # A task's downloads reach only the servers and files that the task itself can.
-  fetcher_isolation = true
-  $CONFINEMENT
-
   # Asks the masters who a client is.
   authentication "master" {}
 }
-` + authorizerBlock
+`
 
-	authorizerBlock = `
-# Decides who may do and see what, by the policies of "mezzo policy push" and the teams of "mezzo team apply".
-plugin "authorizer" "` + authorizer + `" {
-  $PLUGIN_USER
-
+	endpointBlock = `
+# Other machines send their containers' encrypted traffic to this UDP port.
+plugin "isolator" "cluster" {
   config {
-    shared = true
+    endpoint = $TUNNEL
   }
 }
 `
@@ -116,15 +98,15 @@ encryption_key_file = $KEY
 
 func hasContainers() bool { return runtime.GOOS == "linux" && isRoot() }
 
+// render returns a daemon's own file.
 func (m *Machine) render(r *record, d daemon) []byte {
+	return append([]byte(clusterfile.ShortHeader), m.renderSettings(r, d)...)
+}
+
+func (m *Machine) renderSettings(r *record, d daemon) []byte {
 	text := map[daemon]string{master: masterFile, agent: agentFile, scheduler: jobsFile}[d]
-	if d == agent && hasContainers() {
-		text = strings.Replace(text, "  $CONFINEMENT\n", confinementLines, 1) + confinementBlocks + diskBlocks
-	}
-	text = strings.Replace(text, "  $CONFINEMENT\n", "", 1)
-	text += r.networkPart(d)
-	if !m.canDropRights() {
-		text = strings.NewReplacer("  $PLUGIN_USER\n\n", "", "\n  $PLUGIN_USER\n", "").Replace(text)
+	if d == agent && r.hasNetwork() && r.AgentOnNetwork {
+		text += endpointBlock
 	}
 	if offer(r) == "" {
 		text = strings.Replace(text, "  $OFFER\n", "", 1)
@@ -142,9 +124,9 @@ func (m *Machine) howToRestart(d daemon) string {
 }
 
 func (m *Machine) values(r *record) map[string]string {
-	values := map[string]string{"MASTERS": literal(listOf(r.Masters)), "OFFER": offer(r), "PLUGIN_USER": `user = "dynamic"`}
+	values := map[string]string{"MASTERS": literal(listOf(r.Masters)), "OFFER": offer(r)}
 	for name, text := range map[string]string{
-		"TUNNEL": r.at(tunnelPort), "RANGE": r.NetworkRange,
+		"TUNNEL": r.at(tunnelPort),
 		"MASTER": r.at(masterPort), "AGENT": r.at(agentPort), "LINK": r.at(linkPort), "RAFT": r.at(raftPort),
 		"JOBS": r.at(jobsPort), "GROUP": r.at(groupPort),
 		"MASTER_DATA": m.dataDir(master), "AGENT_DATA": m.dataDir(agent), "JOBS_DATA": m.dataDir(scheduler),
@@ -161,8 +143,8 @@ func (m *Machine) values(r *record) map[string]string {
 // offer returns the HCL lines that set the agent's resources and attributes, or "" if there are none.
 func offer(r *record) string {
 	var lines string
-	if r.resources() != "" {
-		lines += "\nresources = " + literal(cty.StringVal(r.resources()))
+	if r.Resources != "" {
+		lines += "\nresources = " + literal(cty.StringVal(r.Resources))
 	}
 	if len(r.Attributes) > 0 {
 		attributes := map[string]cty.Value{}
@@ -205,8 +187,7 @@ func (m *Machine) checkPrograms(r *record) error {
 		needed = append(needed, network.HookProgram)
 	}
 	if hasContainers() {
-		needed = append(needed, "isolator-linux", "isolator-cgroups")
-		needed = append(needed, diskPrograms...)
+		needed = append(needed, "isolator-linux", "isolator-cgroups", "isolator-disk", "volume-local")
 	}
 	for _, name := range needed {
 		if err := m.checkProgram(name); err != nil {
@@ -234,7 +215,7 @@ func (m *Machine) checkOffer(r *record) error {
 	}
 	defer os.RemoveAll(dir)
 	draft := filepath.Join(dir, "agent.hcl")
-	if err = os.WriteFile(draft, m.render(r, agent), 0o600); err == nil {
+	if err = os.WriteFile(draft, m.renderSettings(r, agent), 0o600); err == nil {
 		_, err = config.LoadUnlocked(draft)
 	}
 	if err != nil {
@@ -253,6 +234,12 @@ func (m *Machine) configure(ctx context.Context, r *record) error {
 }
 
 func (m *Machine) configureDaemon(ctx context.Context, r *record, d daemon) error {
+	if r.Traits == nil {
+		r.Traits = &clusterfile.Traits{Containers: hasContainers(), DynamicUsers: m.canDropRights()}
+		if err := m.advance(r, r.State); err != nil {
+			return err
+		}
+	}
 	if err := writeFile(m.configFile(d), m.render(r, d), 0o644); err != nil || d == scheduler {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -220,7 +221,7 @@ func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 	volumes := volumeNames(volumeFolder(m.dataDir(agent)))
 	paths := append(m.dataDirs(), m.keyFile(), m.secretFile())
 	for _, d := range r.Kind.daemons() {
-		paths = append(paths, m.configFile(d), config.LockPath(m.configFile(d)))
+		paths = append(paths, m.configFile(d), config.LockPath(m.configFile(d)), m.configFile(d)+clusterfile.LongSuffix)
 	}
 	folders, err := setAside(paths...)
 	if err == nil {

@@ -7,69 +7,20 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
-	"strings"
 	"syscall"
-
-	"github.com/zclconf/go-cty/cty"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // NoNetwork is the NetworkRange value that turns the cluster network off.
-const NoNetwork = "none"
-
-// These snippets are added to the daemons' configuration files to set up the cluster network.
-const (
-	hookBlock = `
-# Gives the agents addresses for their containers. All masters need the same range.
-plugin "hook" "cluster" {
-  $PLUGIN_USER
-
-  config {
-    range = $RANGE
-  }
-}
-`
-
-	isolatorBlock = `
-# Connects containers to the network "cluster". Other machines send their encrypted traffic to this UDP port.
-plugin "isolator" "cluster" {
-  config {
-    endpoint = $TUNNEL
-
-    # Containers can't reach these addresses. Clouds have their metadata services there, which give out the machine's credentials.
-    blocked_ranges = ` + network.MetadataRanges + `
-
-    # No container gets the daemons' ports, even while a daemon is down.
-    reserved_ports = $PORTS
-  }
-}
-`
-
-	defaultNetworkLines = `
-# Jobs with an image get this network, unless they name another.
-default_network = "cluster"
-`
-)
+const NoNetwork = clusterfile.NoNetwork
 
 func (r *record) hasNetwork() bool { return r.NetworkRange != "" && r.NetworkRange != NoNetwork }
-
-// networkPart returns what the network adds to a daemon's configuration.
-func (r *record) networkPart(d daemon) string {
-	if !r.hasNetwork() || d == agent && !r.AgentOnNetwork {
-		return ""
-	}
-	var ports []cty.Value
-	for p := masterPort; p <= lastPort; p++ {
-		ports = append(ports, cty.NumberIntVal(int64(r.Port+int(p))))
-	}
-	isolator := strings.Replace(isolatorBlock, "$PORTS", literal(cty.TupleVal(ports)), 1)
-	return map[daemon]string{master: hookBlock, agent: isolator, scheduler: defaultNetworkLines}[d]
-}
 
 // checkOfferedPorts returns an error if the agent would offer tasks one of the daemons' ports.
 func checkOfferedPorts(r *record) error {

@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"strings"
 	"testing"
 )
 
@@ -20,16 +19,6 @@ func TestTasksAreNotOfferedTheDaemonsPorts(t *testing.T) {
 		err := checkOfferedPorts(&record{Settings: Settings{Port: c.port, Resources: c.resources}})
 		if (err != nil) != c.refused {
 			t.Errorf("--port %d --resources %q: got %v", c.port, c.resources, err)
-		}
-	}
-}
-
-func TestNewAgentGuardsItsPortsAndTheMetadataService(t *testing.T) {
-	t.Parallel()
-	r := &record{Settings: Settings{Port: 6000, NetworkRange: "10.64.0.0/12"}, AgentOnNetwork: true}
-	for _, want := range []string{"reserved_ports = [6000, 6001, 6002, 6003, 6004, 6005, 6006, 6007]", `blocked_ranges = ["169.254.0.0/16"`} {
-		if got := r.networkPart(agent); !strings.Contains(got, want) {
-			t.Errorf("want %s in %s", want, got)
 		}
 	}
 }

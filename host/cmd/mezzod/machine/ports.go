@@ -2,12 +2,13 @@ package machine
 
 import (
 	"encoding/json"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 )
 
 // A new machine offers the ports between the privileged range and Linux's ephemeral range.
@@ -31,14 +32,9 @@ func choosePorts(r *record, tables string) {
 		case last >= 0 && r.OfferedPorts[last].End == port-1:
 			r.OfferedPorts[last].End = port
 		default:
-			r.OfferedPorts = append(r.OfferedPorts, portRange{port, port})
+			r.OfferedPorts = append(r.OfferedPorts, clusterfile.PortRange{Begin: port, End: port})
 		}
 	}
-}
-
-type portRange struct {
-	Begin int `json:"begin"`
-	End   int `json:"end"`
 }
 
 // portsInUse returns the TCP and UDP ports that have a listener on any address. It reads the socket tables in the given folder.
@@ -70,23 +66,4 @@ func namesPorts(resources string) bool {
 		name, _, _ := strings.Cut(head, "(")
 		return strings.TrimSpace(name) == "ports"
 	})
-}
-
-// resources returns the agent's resources setting. It appends OfferedPorts to the operator's value, which may be JSON or plain text.
-func (r *record) resources() string {
-	if len(r.OfferedPorts) == 0 {
-		return r.Resources
-	}
-	var list []json.RawMessage
-	if json.Unmarshal([]byte(r.Resources), &list) == nil {
-		ranges, _ := json.Marshal(r.OfferedPorts) // can't fail: only numbers
-		list = append(list, fmt.Appendf(nil, `{"name":"ports","type":"RANGES","ranges":{"range":%s}}`, ranges))
-		text, _ := json.Marshal(list) // can't fail: every element is valid JSON
-		return string(text)
-	}
-	var ranges []string
-	for _, p := range r.OfferedPorts {
-		ranges = append(ranges, fmt.Sprintf("%d-%d", p.Begin, p.End))
-	}
-	return strings.TrimLeft(strings.TrimRight(r.Resources, "; ")+";ports:["+strings.Join(ranges, ",")+"]", ";")
 }

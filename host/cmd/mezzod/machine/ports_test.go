@@ -1,10 +1,13 @@
 package machine
 
 import (
+	"errors"
 	"net"
 	"runtime"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
@@ -24,11 +27,21 @@ func TestNewMachineOffersItsFreePorts(t *testing.T) {
 		"": free, "cpus:2;": "cpus:2;" + free, "transports:2": "transports:2;" + free, "ports(web):[80-80]": "ports(web):[80-80]",
 		`[{"name":"cpus","type":"SCALAR","scalar":{"value":2}}]`: "cpus:2;" + free,
 	} {
-		r := &record{Settings: Settings{Port: DefaultPort, Resources: given}}
+		r := &record{Settings: Settings{Address: "10.0.0.1", Port: DefaultPort, Resources: given}, Masters: []string{"10.0.0.1:5050"}}
+		r.Traits = &clusterfile.Traits{}
 		choosePorts(r, tables)
-		got, err := resource.Parse(r.resources(), "*")
-		if wanted, _ := resource.Parse(want, "*"); err != nil || got.String() != wanted.String() {
-			t.Errorf("--resources %q: got %s, %v", given, r.resources(), err)
+		dir := t.TempDir()
+		m := &Machine{config: dir, data: dir}
+		if err := errors.Join(m.advance(r, member), writeFile(m.configFile(agent), m.render(r, agent), 0o644)); err != nil {
+			t.Fatal(err)
+		}
+		settings, err := config.LoadUnlocked(m.configFile(agent))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := resource.Parse(settings.Agent.Resources, "*")
+		if wanted, _ := resource.Parse(want, "*"); err != nil || !got.Equal(wanted) {
+			t.Errorf("--resources %q: got %s, %v", given, settings.Agent.Resources, err)
 		}
 	}
 }

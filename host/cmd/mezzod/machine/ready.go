@@ -60,6 +60,9 @@ func (m *Machine) await(ctx context.Context, r *record, timeout time.Duration, s
 func (m *Machine) watch(ctx context.Context, r *record) error {
 	for backoff.Sleep(ctx, time.Second) == nil {
 		for _, d := range r.Kind.daemons() {
+			if m.changesRevision(d) {
+				continue
+			}
 			// Look twice, because a daemon that takes the cluster's settings restarts at once.
 			if !m.services.running(ctx, d) && backoff.Sleep(ctx, restartDelay/3) == nil && !m.services.running(ctx, d) {
 				return fmt.Errorf("%s has ended: %s", d.title(), m.services.whyEnded(ctx, d))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
@@ -75,7 +76,7 @@ const (
 	groupPort  port = 6
 	dnsPort    port = 7 // used by the job scheduler if dns_listen is set
 
-	lastPort = dnsPort
+	lastPort port = clusterfile.DaemonPorts - 1
 )
 
 // record is the content of machine.json. It has no secrets.
@@ -96,7 +97,9 @@ type record struct {
 	AgentOnNetwork bool `json:"agent_on_network,omitempty"`
 	// OfferedPorts lists the ports that the agent offers to tasks. It's empty if Resources lists ports. The ports are
 	// chosen only once, because an agent that loses resources can't keep its tasks.
-	OfferedPorts []portRange `json:"offered_ports,omitempty"`
+	OfferedPorts []clusterfile.PortRange `json:"offered_ports,omitempty"`
+	// Traits choose the daemons' defaults. They're nil until the daemons have short files.
+	Traits *clusterfile.Traits `json:"traits,omitempty"`
 	// Restored is the time of the backup that init restored the cluster from, if any.
 	Restored time.Time `json:"restored,omitzero"`
 }
@@ -128,7 +131,7 @@ func (r *record) publicMaster() string {
 	return net.JoinHostPort(r.PublicAddress, strconv.Itoa(r.Port+int(masterPort)))
 }
 
-func (m *Machine) recordFile() string { return filepath.Join(m.config, "machine.json") }
+func (m *Machine) recordFile() string { return filepath.Join(m.config, clusterfile.RecordFile) }
 
 // load returns the machine's record, or nil if it has none.
 func (m *Machine) load() (*record, error) {
@@ -142,12 +145,15 @@ func (m *Machine) load() (*record, error) {
 	r := &record{}
 	err = json.Unmarshal(data, r)
 	if err != nil || !slices.Contains([]state{preparing, starting, member, following, leaving, left}, r.State) {
-		return nil, fmt.Errorf("%s is damaged, or from a later release; the daemons don't need it, but put back a copy before you use this command", m.recordFile())
+		return nil, fmt.Errorf("%s is damaged, or from a later release; put back a copy, which this command and the daemons need", m.recordFile())
 	}
 	return r, nil
 }
 
 func (m *Machine) advance(r *record, to state) error {
+	if saved, _ := m.load(); saved != nil && r.Traits == nil { // the agent adds the traits when it shortens long files
+		r.Traits = saved.Traits
+	}
 	r.State = to
 	data, _ := json.MarshalIndent(r, "", "  ") // can't fail
 	return writeFile(m.recordFile(), append(data, '\n'), 0o644)

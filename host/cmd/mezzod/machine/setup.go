@@ -251,7 +251,8 @@ func (m *Machine) stopped(ctx context.Context, r *record) []daemon {
 
 // complete waits for the started daemons to become ready, and then records that the machine is a member of the cluster.
 func (m *Machine) complete(ctx context.Context, o Options, p procedure, r *record) (Result, error) {
-	if err := m.await(ctx, r, o.Timeout, slices.Concat(m.groupSteps(r), m.healthChecks(r))...); err != nil {
+	steps := slices.Concat(m.groupSteps(r), m.healthChecks(r), m.revisionChecks(r), m.healthChecks(r))
+	if err := m.await(ctx, r, o.Timeout, steps...); err != nil {
 		err = fmt.Errorf("%w. When that is fixed, run this command again, which needs no token. To give up, run %s", err, m.command("leave"))
 		if r.Origin == byJoin && errors.Is(err, errGaveUp) {
 			err = withFirewallAdvice(err, r)

@@ -164,6 +164,7 @@ func (o *opened) moveTo(r *record, now time.Time) {
 	list := inJSON(replica.Schedulers, document.Masters, team.Schedulers{Schedulers: []team.Address{r.scheduler()}})
 	documents.All[list.Key.String()] = document.Document{Key: list.Key, Version: documents.Version, Audience: list.Audience, Data: list.Data}
 	delete(documents.All, transport.MastersKey.String()) // drop the old list of masters; the new leader writes its own
+	o.dropRollout()
 	clear(o.State.Members)
 	for id, f := range o.State.Frameworks {
 		f.Deadline = 0 // clear the old deadline: it may have passed, but the framework may have reconnected since the backup

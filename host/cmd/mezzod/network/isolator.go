@@ -19,9 +19,6 @@ const (
 	IsolatorProgram = "isolator-" + clusternet.Name
 )
 
-// MetadataRanges is an HCL list of the clouds' metadata addresses, which serve a machine's credentials.
-const MetadataRanges = `["169.254.0.0/16", "100.100.100.200/32", "168.63.129.16/32"]`
-
 // Lacks describes what a machine is missing for the network. Each field explains a problem, or is empty if there is none.
 type Lacks struct {
 	// NFTables says why nftables is unusable. Containers can't join the network without nftables, because it keeps teams apart.
