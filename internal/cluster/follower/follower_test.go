@@ -167,7 +167,10 @@ func (r *rig) expect(wait time.Duration, want ...string) *Follower {
 func (r *rig) expectFailure(f *Follower, reason string) {
 	r.t.Helper()
 	got := f.Report()
-	if got.Revision != 1 || got.Failure == nil || !strings.Contains(got.Failure.Reason, reason) || strings.Contains(got.Failure.Reason, "secret") {
+	if got.Failure != nil && strings.Contains(got.Failure.Reason, "secret") {
+		r.t.Errorf("the reason has a line of the machine's own file: %s", got.Failure.Reason)
+	}
+	if got.Revision != 1 || got.Failure == nil || !strings.Contains(got.Failure.Reason, reason) {
 		r.t.Fatalf("the daemon reports revision %d and %+v, want revision 1 and %q", got.Revision, got.Failure, reason)
 	}
 }
