@@ -16,6 +16,7 @@ import (
 	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
@@ -70,7 +71,7 @@ func run(job *fetcher.Job) error {
 	if err != nil {
 		return fmt.Errorf("enter the task's network: %w", err)
 	}
-	job.Config.Access, job.Config.Uploads = access, uploadTransport(ca, access, job.View.Network != "")
+	config := download.Config{Config: job.Config, Access: access, Uploads: uploadTransport(ca, access, job.View.Network != "")}
 	// The task's user can't reach the cache, so open the folder before become. It must come after confine, or a file URI could reach the
 	// hidden sandboxes through the descriptor.
 	sandbox, err := os.OpenRoot(job.Sandbox)
@@ -87,7 +88,7 @@ func run(job *fetcher.Job) error {
 			return err
 		}
 	}
-	return fetcher.New(job.Config).Fetch(context.Background(), fetcher.Request{URIs: job.URIs, Sandbox: sandbox, Log: log})
+	return download.New(config).Fetch(context.Background(), download.Request{URIs: job.URIs, Sandbox: sandbox, Log: log})
 }
 
 // shortened keeps an error to a length that fits a status message: a server may have written part of it.

@@ -9,13 +9,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
 )
 
 // uploadTransport returns a transport for fetching jobs' uploads. The schedulers are part of the cluster, so it uses no proxy,
 // and trusts the cluster's CA as well as the system's. Set ownNetwork if the given Access connects from the task's own network.
-func uploadTransport(ca []byte, access fetcher.Access, ownNetwork bool) http.RoundTripper {
+func uploadTransport(ca []byte, access download.Access, ownNetwork bool) http.RoundTripper {
 	s := schedulers{usual: sync.OnceValue(func() *http.Transport {
 		roots, err := x509.SystemCertPool()
 		if err != nil {
@@ -24,12 +24,12 @@ func uploadTransport(ca []byte, access fetcher.Access, ownNetwork bool) http.Rou
 		return trusting(roots, ca, access)
 	})}
 	if ownNetwork {
-		s.proven = trusting(x509.NewCertPool(), ca, fetcher.Machine{})
+		s.proven = trusting(x509.NewCertPool(), ca, download.Machine{})
 	}
 	return uploaduri.Transport{Schedulers: s}
 }
 
-func trusting(roots *x509.CertPool, ca []byte, access fetcher.Access) *http.Transport {
+func trusting(roots *x509.CertPool, ca []byte, access download.Access) *http.Transport {
 	roots.AppendCertsFromPEM(ca)
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

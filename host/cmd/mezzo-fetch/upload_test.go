@@ -9,14 +9,14 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 	"github.com/mezzo-cluster/mezzo/internal/container/uploaduri"
 )
 
 var errCutOff = errors.New("the task's network has no route")
 
-// cutOff is the fetcher.Access of a task that can't reach any server.
-type cutOff struct{ fetcher.Machine }
+// cutOff is the download.Access of a task that can't reach any server.
+type cutOff struct{ download.Machine }
 
 func (cutOff) Dial(context.Context, string, string) (net.Conn, error) { return nil, errCutOff }
 

@@ -15,12 +15,13 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/private"
 )
 
 // enterView returns an Access that is limited to what the job's task can see. Call it between confine() and become().
-func enterView(job *fetcher.Job) (fetcher.Access, error) {
+func enterView(job *fetcher.Job) (download.Access, error) {
 	hidden := job.View.Hidden
 	if job.View.OwnFolders {
 		hidden = append(hidden, private.OwnFolders()...)
@@ -46,15 +47,15 @@ func enterView(job *fetcher.Job) (fetcher.Access, error) {
 	return own, <-entered
 }
 
-// visibleFiles is a fetcher.Access that hides some folders from a task. It checks paths instead of mounting over the
+// visibleFiles is a download.Access that hides some folders from a task. It checks paths instead of mounting over the
 // folders, because the operator's download programs may need them, and the CA files may be in them.
 type visibleFiles struct {
-	fetcher.Machine
+	download.Machine
 
 	hidden []string
 }
 
-// Open implements fetcher.Access. It asks the kernel for the open file's real path, so a link can't lead into a hidden folder.
+// Open implements download.Access. It asks the kernel for the open file's real path, so a link can't lead into a hidden folder.
 func (v visibleFiles) Open(name string, id uint32) (*os.File, error) {
 	if err := v.check(filepath.Clean(name)); err != nil { // check first, so that the error doesn't reveal whether a hidden file exists
 		return nil, err
@@ -82,7 +83,7 @@ func (v visibleFiles) check(path string) error {
 	return nil
 }
 
-// ownNetwork is the fetcher.Access for a task with its own network namespace. A single thread enters the namespace and creates
+// ownNetwork is the download.Access for a task with its own network namespace. A single thread enters the namespace and creates
 // all sockets and processes. The other threads stay in the machine's network, so they can reach a resolver or proxy on loopback.
 type ownNetwork struct {
 	visibleFiles
@@ -118,10 +119,10 @@ func (n ownNetwork) inside(f func() error) error {
 	return <-done
 }
 
-// Start implements fetcher.Access.
+// Start implements download.Access.
 func (n ownNetwork) Start(cmd *exec.Cmd) error { return n.inside(cmd.Start) }
 
-// Dial implements fetcher.Access.
+// Dial implements download.Access.
 func (n ownNetwork) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	dialer := net.Dialer{Control: n.moveInside}
 	conn, err := dialer.DialContext(ctx, network, address)

@@ -1,4 +1,4 @@
-package fetcher
+package download
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 )
 
 var errStalled = errors.New("the download stalled")
@@ -23,7 +25,7 @@ func newTransport(c Config) transport {
 	proxied := direct.Clone()
 	proxied.Proxy, proxied.DialContext = http.ProxyFromEnvironment, nil
 	if c.Uploads != nil {
-		direct.RegisterProtocol(uploadScheme, c.Uploads)
+		direct.RegisterProtocol(fetcher.UploadScheme, c.Uploads)
 	}
 	return transport{direct, proxied}
 }
@@ -71,11 +73,11 @@ func (f *Fetcher) openHTTP(ctx context.Context, u *url.URL, room *room) (io.Read
 		stop()
 		return nil, err
 	}
-	return &download{ctx: ctx, body: response.Body, watch: watch, stall: f.config.StallTimeout, stop: stop}, nil
+	return &watchedBody{ctx: ctx, body: response.Body, watch: watch, stall: f.config.StallTimeout, stop: stop}, nil
 }
 
-// download is the body of a response. Every byte restarts the stall timeout.
-type download struct {
+// watchedBody is the body of a response. Every byte restarts the stall timeout.
+type watchedBody struct {
 	ctx   context.Context //nolint:containedctx // the request's context; its cause is the error
 	body  io.ReadCloser
 	watch *time.Timer
@@ -84,7 +86,7 @@ type download struct {
 }
 
 // Read implements io.Reader.
-func (d *download) Read(p []byte) (int, error) {
+func (d *watchedBody) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
 	if n > 0 {
 		d.watch.Reset(d.stall)
@@ -96,7 +98,7 @@ func (d *download) Read(p []byte) (int, error) {
 }
 
 // Close ends the download.
-func (d *download) Close() error {
+func (d *watchedBody) Close() error {
 	d.stop()
 	return d.body.Close()
 }

@@ -1,4 +1,4 @@
-package fetcher_test
+package download_test
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 )
 
 // Commands that were written for Mesos expect a downloaded file's name to keep the URI's percent-escapes.
@@ -41,7 +42,7 @@ func TestEscapedNames(t *testing.T) {
 			c.uris[i].Value = base + c.uris[i].Value
 		}
 		sandbox, log := t.TempDir(), new(bytes.Buffer)
-		err := fetcher.New(fetcher.Config{}).Fetch(t.Context(), fetcher.Request{URIs: c.uris, Sandbox: opened(t, sandbox), Log: log})
+		err := download.New(download.Config{}).Fetch(t.Context(), download.Request{URIs: c.uris, Sandbox: opened(t, sandbox), Log: log})
 		got := tree(t, sandbox)
 		maps.DeleteFunc(got, func(file, _ string) bool { return strings.HasSuffix(file, ".gz") })
 		if err != nil || !maps.EqualFunc(got, c.want, func(file, content string) bool { return file == "-rw-r--r-- "+content }) {

@@ -1,15 +1,17 @@
-package fetcher
+package download
 
 import (
 	"errors"
 	"io/fs"
 	"path"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
 )
 
 // addEscapedName gives a fetched file a second name, spelled as in the URI: app+1.jar also becomes app%2B1.jar. Mesos doesn't
 // decode names, so existing commands may expect either one. The second name omits the URI's query, which often holds a secret.
-func addEscapedName(r Request, u URI) {
+func addEscapedName(r Request, u fetcher.URI) {
 	name, err := target(u)
 	if err != nil || u.OutputFile != "" {
 		return

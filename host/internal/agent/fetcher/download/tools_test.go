@@ -1,6 +1,6 @@
 //go:build linux
 
-package fetcher_test
+package download_test
 
 import (
 	"archive/tar"
@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 )
 
 // shell runs a script in a folder, and returns its output.
@@ -76,7 +77,7 @@ func unpacksAlike(t *testing.T, name, pack, unpack string) {
 	t.Helper()
 	dir := t.TempDir()
 	shell(t, dir, "mkdir from want; (cd from; "+pack+"); cd want; "+unpack)
-	sandbox, _, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: filepath.Join(dir, "a"), OutputFile: name, Extract: true})
+	sandbox, _, err := fetch(t, download.Config{}, fetcher.URI{Value: filepath.Join(dir, "a"), OutputFile: name, Extract: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +98,7 @@ func TestSparseFiles(t *testing.T) {
 		dir := t.TempDir()
 		shell(t, dir, `truncate -s 9000001 disk; seq 20000 >>disk; truncate -s 30000001 disk; tar --sparse --format=`+format+` -cf a.tar disk`)
 		uri := fetcher.URI{Value: filepath.Join(dir, "a.tar"), Extract: true}
-		sandbox, _, err := fetch(t, fetcher.Config{MaxBytes: 1 << 20}, uri)
+		sandbox, _, err := fetch(t, download.Config{MaxBytes: 1 << 20}, uri)
 		if err != nil {
 			t.Fatalf("%s: %v", format, err)
 		}
@@ -106,7 +107,7 @@ func TestSparseFiles(t *testing.T) {
 		if err := syscall.Stat(filepath.Join(sandbox, "disk"), &s); err != nil || s.Blocks*512 > 1<<20 {
 			t.Errorf("%s: the file takes %d blocks: %v", format, s.Blocks, err)
 		}
-		if _, _, err := fetch(t, fetcher.Config{MaxBytes: 200_000}, uri); err == nil || !strings.Contains(err.Error(), "fetcher_max_size") {
+		if _, _, err := fetch(t, download.Config{MaxBytes: 200_000}, uri); err == nil || !strings.Contains(err.Error(), "fetcher_max_size") {
 			t.Errorf("%s: with room for the archive only, got %v", format, err)
 		}
 	}
@@ -115,7 +116,7 @@ func TestSparseFiles(t *testing.T) {
 func TestZipFromWindows(t *testing.T) {
 	t.Parallel()
 	archive := makeZip(t, zip.FileHeader{Name: `app\conf\`}, zip.FileHeader{Name: `app\conf\x`, Comment: "x"}, zip.FileHeader{Name: "fixed", ExternalAttrs: 1})
-	sandbox, _, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: writeFile(t, filepath.Join(t.TempDir(), "a.zip"), archive), Extract: true})
+	sandbox, _, err := fetch(t, download.Config{}, fetcher.URI{Value: writeFile(t, filepath.Join(t.TempDir(), "a.zip"), archive), Extract: true})
 	if got := tree(t, sandbox); err != nil || got["app/conf"] != "drwxr-xr-x" || got["app/conf/x"] != "-rw-r--r-- x" || got["fixed"] != "-r--r--r-- " {
 		t.Errorf("got %q, %v", got, err)
 	}
@@ -143,8 +144,8 @@ func TestNothingChangesThroughLinks(t *testing.T) {
 			second = append(second, fetcher.URI{Value: writeFile(t, filepath.Join(t.TempDir(), "a.tar"), makeTar(t, h)), Extract: true})
 		}
 		for i, u := range second {
-			request := fetcher.Request{URIs: []fetcher.URI{{Value: links, Extract: true}, u}, Sandbox: opened(t, t.TempDir())}
-			if err := fetcher.New(fetcher.Config{}).Fetch(t.Context(), request); err == nil && strings.Contains(name, "/") {
+			request := download.Request{URIs: []fetcher.URI{{Value: links, Extract: true}, u}, Sandbox: opened(t, t.TempDir())}
+			if err := download.New(download.Config{}).Fetch(t.Context(), request); err == nil && strings.Contains(name, "/") {
 				t.Errorf("%s, attempt %d: no error", name, i)
 			}
 			if after := shell(t, outside, describe); after != before {
@@ -165,7 +166,7 @@ func TestContentEncoding(t *testing.T) {
 		}[r.URL.Path])
 	})
 	for name, output := range map[string]string{"a.tar.gz": "", "a.tar": "", "download": "a.tgz", "twice.tgz": "", "x.gz": "", "x": ""} {
-		sandbox, _, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: base + "/" + name, OutputFile: output, Extract: true})
+		sandbox, _, err := fetch(t, download.Config{}, fetcher.URI{Value: base + "/" + name, OutputFile: output, Extract: true})
 		if got := tree(t, sandbox)["x"]; err != nil || got != "-rw-r--r-- ok" {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package fetcher_test
+package download_test
 
 import (
 	"syscall"

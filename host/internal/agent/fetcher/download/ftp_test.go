@@ -1,6 +1,6 @@
 //go:build linux
 
-package fetcher_test
+package download_test
 
 import (
 	"bufio"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 )
 
 // serveFTP serves a folder with a real FTP server, and returns its address.
@@ -58,7 +59,7 @@ func TestFTP(t *testing.T) {
 		{"ftp://" + open + "/x%0d%0aDELE%20x", "CR or LF"},
 		{"ftp://127.0.0.1:1/x", "connection refused"},
 	} {
-		sandbox, _, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: c.uri, OutputFile: "out"})
+		sandbox, _, err := fetch(t, download.Config{}, fetcher.URI{Value: c.uri, OutputFile: "out"})
 		if c.err == "" {
 			if got := tree(t, sandbox); err != nil || got["out"] != "-rw-r--r-- by ftp" {
 				t.Errorf("%s: %v, %v", c.uri, got, err)
@@ -77,7 +78,7 @@ func TestFTPStalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	_, _, err = fetch(t, fetcher.Config{StallTimeout: 50 * time.Millisecond}, fetcher.URI{Value: "ftp://" + silent.Addr().String() + "/x"})
+	_, _, err = fetch(t, download.Config{StallTimeout: 50 * time.Millisecond}, fetcher.URI{Value: "ftp://" + silent.Addr().String() + "/x"})
 	if err == nil || !strings.Contains(err.Error(), "stalled") {
 		t.Errorf("got %v", err)
 	}
@@ -93,7 +94,7 @@ func TestPrograms(t *testing.T) {
 		}
 		return path
 	}
-	config := fetcher.Config{MaxBytes: 1 << 20, StallTimeout: 2 * time.Second, Programs: map[string]string{
+	config := download.Config{MaxBytes: 1 << 20, StallTimeout: 2 * time.Second, Programs: map[string]string{
 		"good": program("good", `echo "$# $1"; echo fetching >&2`), "bad": program("bad", "echo part; echo first >&2; echo no such bucket >&2; exit 3"),
 		"endless": program("endless", "exec cat /dev/zero"), "silent": program("silent", "exec sleep 1000"), "missing": filepath.Join(dir, "missing"),
 	}}

@@ -1,4 +1,4 @@
-package fetcher_test
+package download_test
 
 import (
 	"bytes"
@@ -16,17 +16,18 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 )
 
 // fetch fetches one URI into a new sandbox, and returns the sandbox and the log.
-func fetch(t *testing.T, c fetcher.Config, u fetcher.URI) (sandbox, log string, err error) {
+func fetch(t *testing.T, c download.Config, u fetcher.URI) (sandbox, log string, err error) {
 	t.Helper()
 	sandbox = filepath.Join(t.TempDir(), "sandbox")
 	if err := os.Mkdir(sandbox, 0o755); err != nil {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err = fetcher.New(c).Fetch(t.Context(), fetcher.Request{URIs: []fetcher.URI{u}, Sandbox: opened(t, sandbox), Log: &out})
+	err = download.New(c).Fetch(t.Context(), download.Request{URIs: []fetcher.URI{u}, Sandbox: opened(t, sandbox), Log: &out})
 	return sandbox, out.String(), err
 }
 
@@ -135,7 +136,7 @@ func TestFetch(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			sandbox, log, err := fetch(t, fetcher.Config{FrameworksHome: home}, c.uri)
+			sandbox, log, err := fetch(t, download.Config{FrameworksHome: home}, c.uri)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -203,7 +204,7 @@ func TestErrors(t *testing.T) {
 	} {
 		t.Run(strings.ReplaceAll(value, "/", "_"), func(t *testing.T) {
 			t.Parallel()
-			_, log, err := fetch(t, fetcher.Config{MaxBytes: 1000}, fetcher.URI{Value: value, OutputFile: c.output})
+			_, log, err := fetch(t, download.Config{MaxBytes: 1000}, fetcher.URI{Value: value, OutputFile: c.output})
 			if err == nil || !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), "fetch URI '"+value+"'") {
 				t.Errorf("error %v", err)
 			}
@@ -218,11 +219,11 @@ func TestSecretsAreRedacted(t *testing.T) {
 	t.Parallel()
 	base := server(t, http.NotFound)
 	secret := strings.Replace(base, "http://", "http://me:s3cret@", 1) + "/x"
-	_, log, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: secret})
+	_, log, err := fetch(t, download.Config{}, fetcher.URI{Value: secret})
 	if err == nil || strings.Contains(err.Error()+log, "s3cret") {
 		t.Errorf("error %v, log %q", err, log)
 	}
-	_, log, err = fetch(t, fetcher.Config{}, fetcher.URI{Value: "http://me:s3cret@host:bad port/x"})
+	_, log, err = fetch(t, download.Config{}, fetcher.URI{Value: "http://me:s3cret@host:bad port/x"})
 	if err == nil || strings.Contains(err.Error()+log, "s3cret") {
 		t.Errorf("error %v, log %q", err, log)
 	}
@@ -231,7 +232,7 @@ func TestSecretsAreRedacted(t *testing.T) {
 func TestNothingIsFetchedBeforeAllIsChecked(t *testing.T) {
 	t.Parallel()
 	base := server(t, func(http.ResponseWriter, *http.Request) { t.Error("something was fetched") })
-	err := fetcher.New(fetcher.Config{}).Fetch(t.Context(), fetcher.Request{
+	err := download.New(download.Config{}).Fetch(t.Context(), download.Request{
 		URIs: []fetcher.URI{{Value: base + "/a"}, {Value: "nonsense://x"}}, Sandbox: opened(t, t.TempDir()),
 	})
 	if err == nil {
@@ -254,7 +255,7 @@ func TestCancel(t *testing.T) {
 		<-started
 		cancel(reason)
 	}()
-	err := fetcher.New(fetcher.Config{}).Fetch(ctx, fetcher.Request{URIs: []fetcher.URI{{Value: base + "/x"}}, Sandbox: opened(t, t.TempDir())})
+	err := download.New(download.Config{}).Fetch(ctx, download.Request{URIs: []fetcher.URI{{Value: base + "/x"}}, Sandbox: opened(t, t.TempDir())})
 	if !errors.Is(err, reason) {
 		t.Error(err)
 	}
@@ -284,8 +285,8 @@ func TestStall(t *testing.T) {
 	folder := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		begun := time.Now()
-		f := fetcher.New(fetcher.Config{Transport: stalled{every: 50 * time.Second, bytes: 3}})
-		err := f.Fetch(t.Context(), fetcher.Request{URIs: []fetcher.URI{{Value: "http://host/x"}}, Sandbox: opened(t, folder)})
+		f := download.New(download.Config{Transport: stalled{every: 50 * time.Second, bytes: 3}})
+		err := f.Fetch(t.Context(), download.Request{URIs: []fetcher.URI{{Value: "http://host/x"}}, Sandbox: opened(t, folder)})
 		if err == nil || !strings.Contains(err.Error(), "the download stalled: nothing received for 1m0s") {
 			t.Error(err)
 		}
@@ -308,7 +309,7 @@ func TestNoWayOut(t *testing.T) {
 		}
 	}
 	for output, allowed := range map[string]bool{"folder/x": false, "up/x": false, "file": true} {
-		err := fetcher.New(fetcher.Config{}).Fetch(t.Context(), fetcher.Request{
+		err := download.New(download.Config{}).Fetch(t.Context(), download.Request{
 			URIs: []fetcher.URI{{Value: source, OutputFile: output}}, Sandbox: opened(t, sandbox),
 		})
 		if (err == nil) != allowed {
@@ -327,17 +328,17 @@ func TestNoWayOut(t *testing.T) {
 func TestLimitsAreForAllURIs(t *testing.T) {
 	t.Parallel()
 	source := writeFile(t, filepath.Join(t.TempDir(), "source"), make([]byte, 400))
-	get := func(c fetcher.Config) error {
+	get := func(c download.Config) error {
 		uris := []fetcher.URI{{Value: source, OutputFile: "a"}, {Value: source, OutputFile: "b"}, {Value: source, OutputFile: "c"}}
-		return fetcher.New(c).Fetch(t.Context(), fetcher.Request{URIs: uris, Sandbox: opened(t, t.TempDir())})
+		return download.New(c).Fetch(t.Context(), download.Request{URIs: uris, Sandbox: opened(t, t.TempDir())})
 	}
 	for name, c := range map[string]struct {
-		config fetcher.Config
+		config download.Config
 		says   string
 	}{
-		"all fit":        {fetcher.Config{MaxBytes: 1200, MaxFiles: 3}, ""},
-		"too many bytes": {fetcher.Config{MaxBytes: 1199}, "fetcher_max_size"},
-		"too many files": {fetcher.Config{MaxFiles: 2}, "fetcher_max_files"},
+		"all fit":        {download.Config{MaxBytes: 1200, MaxFiles: 3}, ""},
+		"too many bytes": {download.Config{MaxBytes: 1199}, "fetcher_max_size"},
+		"too many files": {download.Config{MaxFiles: 2}, "fetcher_max_files"},
 	} {
 		if err := get(c.config); (err == nil) != (c.says == "") || err != nil && !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%s: %v", name, err)

@@ -1,4 +1,4 @@
-package fetcher_test
+package download_test
 
 import (
 	"archive/tar"
@@ -17,6 +17,7 @@ import (
 	"github.com/ulikunitz/xz"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher/download"
 )
 
 // makeTar returns an archive with these headers. The content of a file is in its Uname.
@@ -151,7 +152,7 @@ func TestExtract(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			source := writeFile(t, filepath.Join(t.TempDir(), name), c.content)
-			sandbox, log, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: source, Extract: true})
+			sandbox, log, err := fetch(t, download.Config{}, fetcher.URI{Value: source, Extract: true})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -200,7 +201,7 @@ func TestUnsafeArchives(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			source := writeFile(t, filepath.Join(t.TempDir(), "a.tar"), makeTar(t, headers...))
-			sandbox, _, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: source, Extract: true})
+			sandbox, _, err := fetch(t, download.Config{}, fetcher.URI{Value: source, Extract: true})
 			if err == nil || !strings.Contains(err.Error(), "extract 'a.tar'") {
 				t.Errorf("error %v", err)
 			}
@@ -234,7 +235,7 @@ func TestBombs(t *testing.T) {
 		"empty.tgz": compressed(t, makeTar(t, sameFolder...), "gz"),
 	} {
 		source := writeFile(t, filepath.Join(t.TempDir(), name), content)
-		c := fetcher.Config{MaxBytes: 3 << 19, MaxFiles: 50}
+		c := download.Config{MaxBytes: 3 << 19, MaxFiles: 50}
 		sandbox, _, err := fetch(t, c, fetcher.URI{Value: source, Extract: true})
 		if err == nil || !strings.Contains(err.Error(), "the limit of this agent's fetcher_max_") {
 			t.Errorf("%s: %v", name, err)
@@ -253,7 +254,7 @@ func TestDamagedArchives(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"a.tar", "a.tgz", "a.tbz2", "a.txz", "a.zip", "a.gz"} {
 		source := writeFile(t, filepath.Join(t.TempDir(), name), bytes.Repeat([]byte("nonsense"), 200))
-		_, _, err := fetch(t, fetcher.Config{}, fetcher.URI{Value: source, Extract: true})
+		_, _, err := fetch(t, download.Config{}, fetcher.URI{Value: source, Extract: true})
 		if err == nil || !strings.Contains(err.Error(), "extract '"+name+"'") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -271,7 +272,7 @@ func FuzzTar(f *testing.F) {
 			t.Fatal(err)
 		}
 		source := writeFile(t, filepath.Join(t.TempDir(), "a.tar"), content)
-		_ = fetcher.New(fetcher.Config{MaxBytes: 1 << 20, MaxFiles: 100}).Fetch(t.Context(), fetcher.Request{
+		_ = download.New(download.Config{MaxBytes: 1 << 20, MaxFiles: 100}).Fetch(t.Context(), download.Request{
 			URIs: []fetcher.URI{{Value: source, Extract: true}}, Sandbox: opened(t, sandbox),
 		})
 		entries, err := os.ReadDir(around)

@@ -1,4 +1,4 @@
-package fetcher
+package download
 
 import (
 	"archive/tar"
@@ -6,15 +6,8 @@ import (
 	"compress/gzip"
 	"errors"
 	"io"
-	"strings"
 	"time"
 )
-
-// uploadScheme duplicates uploaduri.Scheme, so that the agent doesn't have to import that package.
-const uploadScheme = "mezzo-upload"
-
-// IsUpload reports whether a URI refers to a job's upload. For such a URI, OutputFile is the folder to unpack the upload into.
-func IsUpload(uri string) bool { return strings.HasPrefix(uri, uploadScheme+":") }
 
 // unpackUpload unpacks an upload into a folder of the sandbox, without storing the archive.
 func unpackUpload(box *sandbox, folder string, source io.Reader) error {

@@ -1,6 +1,6 @@
 //go:build !linux
 
-package fetcher
+package download
 
 import (
 	"errors"

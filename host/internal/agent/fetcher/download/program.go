@@ -1,4 +1,4 @@
-package fetcher
+package download
 
 import (
 	"bytes"
@@ -33,7 +33,7 @@ func (f *Fetcher) openProgram(ctx context.Context, program, uri string, log io.W
 		stop()
 		return nil, fmt.Errorf("run %s: %w", program, err)
 	}
-	return &download{ctx: ctx, body: p, watch: watch, stall: f.config.StallTimeout, stop: stop}, nil
+	return &watchedBody{ctx: ctx, body: p, watch: watch, stall: f.config.StallTimeout, stop: stop}, nil
 }
 
 // programOutput is what a program writes. It ends with an error if the program fails.
