@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/pluginlock"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 )
 
 func newPluginLock(o *cli.Options) *cobra.Command {
@@ -36,7 +36,7 @@ configuration without the plugins.`,
 				return err
 			}
 			settings.KeepPins(a[0])
-			lock, err := admin.Lock(cmd.Context(), settings)
+			lock, err := pluginlock.Lock(cmd.Context(), settings)
 			if err != nil {
 				return err
 			}

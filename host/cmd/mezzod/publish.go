@@ -135,7 +135,7 @@ func readPrograms(arguments []string) (paths map[string]string, programs map[str
 		if err != nil {
 			return nil, nil, fmt.Errorf("read program: %w", err)
 		}
-		found, err := artifact.PlatformOf(content)
+		found, err := platformOf(content)
 		platform := cmp.Or(wanted, found)
 		switch {
 		case err != nil:

@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/pluginlock"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
@@ -98,7 +98,7 @@ func schemaOf(ctx context.Context, p config.Plugin) (*pluginv1.Block, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, schemaTimeout)
 	defer cancel()
-	locked, err := admin.Describe(ctx, spec)
+	locked, err := pluginlock.Describe(ctx, spec)
 	return locked.Schema, err
 }
 

@@ -13,9 +13,9 @@ import (
 	"github.com/zclconf/go-cty/cty"
 
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/pluginlock"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 )
 
@@ -272,7 +272,7 @@ func lockPlugins(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	lock, err := admin.Lock(ctx, settings)
+	lock, err := pluginlock.Lock(ctx, settings)
 	if err != nil {
 		return err
 	}

@@ -63,6 +63,9 @@ func AllSpecs(s *config.Settings) ([]plugin.Spec, error) {
 	return Specs(s, pluginDir(s), kind.Names()...)
 }
 
+// PluginDir returns the folder with the programs of a configuration's plugins.
+func PluginDir(s *config.Settings) (string, error) { return orOwnFolder(pluginDir(s)) }
+
 func pluginDir(s *config.Settings) string {
 	switch {
 	case s.Master != nil:

@@ -1,4 +1,5 @@
-package admin
+// Package pluginlock describes plugins for a lock file, which may mean starting them. Only mezzod's commands import it.
+package pluginlock
 
 import (
 	"cmp"
@@ -9,87 +10,19 @@ import (
 	"path/filepath"
 	"strings"
 
-	"google.golang.org/protobuf/encoding/protojson"
-
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
+	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/process"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/sdk/proto/kind"
-	pluginv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/plugin/v1"
 )
-
-// ValidateOffline checks the plugins' config blocks against the lock file, without the plugins. It can't find errors
-// that only a plugin knows about, such as a policy that doesn't compile. A plugin whose version comes from the cluster's file
-// is checked against its signed statement instead.
-func ValidateOffline(ctx context.Context, s *config.Settings) (checked int, err error) {
-	specs, err := AllSpecs(s)
-	if err != nil {
-		return 0, err
-	}
-	var errs []error
-	for _, spec := range specs {
-		errs = append(errs, checkSchema(ctx, s, spec))
-	}
-	return len(specs), errors.Join(errs...)
-}
-
-func checkSchema(ctx context.Context, s *config.Settings, spec plugin.Spec) error {
-	if spec.Source != nil && spec.Source.SignatureOnly {
-		return checkSigned(ctx, spec)
-	}
-	locked, err := s.Locked(spec.Kind, spec.Name)
-	if err != nil {
-		return fmt.Errorf("%s: %w", spec, err)
-	}
-	return plugin.CheckOffline(spec, plugin.Description{
-		Name: locked.Name, Version: locked.Version, Kinds: []string{spec.Kind}, Services: locked.Services,
-		Capabilities: locked.Capabilities, Schema: locked.Schema, SHA256: locked.SHA256,
-	})
-}
-
-// checkSigned checks a plugin against its vendor's signed statement, which must have a program for this machine.
-func checkSigned(ctx context.Context, spec plugin.Spec) error {
-	d, st, err := describeSigned(ctx, spec)
-	if err == nil {
-		_, err = st.Choose(artifact.Machine)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", spec, err)
-	}
-	return plugin.CheckOffline(spec, *d)
-}
-
-// CheckPrograms is like ValidateOffline, but also checks that this machine has or can fetch each plugin's program. It starts none.
-func CheckPrograms(ctx context.Context, s *config.Settings) error {
-	specs, err := AllSpecs(s)
-	errs := []error{err}
-	for _, spec := range specs {
-		errs = append(errs, checkProgram(ctx, s, spec))
-	}
-	return errors.Join(errs...)
-}
-
-func checkProgram(ctx context.Context, s *config.Settings, spec plugin.Spec) error {
-	if spec.Source != nil {
-		return checkSigned(ctx, spec)
-	}
-	binary, err := process.OpenBinary(spec.Binary, spec.SHA256)
-	if err != nil {
-		return fmt.Errorf("%s: %w", spec, err)
-	}
-	defer binary.Close()
-	if locked, _ := s.Locked(spec.Kind, spec.Name); locked.SHA256 != spec.SHA256 {
-		return nil // the block has a checksum of its own, and only the program knows its schema
-	}
-	return checkSchema(ctx, s, spec)
-}
 
 // Lock returns the descriptions of a configuration's plugins for the lock file. A plugin with a source is described by its vendor's
 // signed statement. A local plugin is started and asked to describe itself. If a plugin block has a checksum, the program must match it.
 func Lock(ctx context.Context, s *config.Settings) (config.Lock, error) {
-	specs, err := AllSpecs(s)
+	specs, err := admin.AllSpecs(s)
 	if err != nil {
 		return config.Lock{}, err
 	}
@@ -110,7 +43,7 @@ func addUnused(ctx context.Context, s *config.Settings, lock config.Lock) error 
 	if m, err := clusterfile.MemberOf(s.Files[0]); m == nil {
 		return err
 	}
-	dir, err := orOwnFolder(pluginDir(s))
+	dir, err := admin.PluginDir(s)
 	if err != nil {
 		return err
 	}
@@ -152,25 +85,11 @@ func describe(ctx context.Context, spec plugin.Spec) (d *plugin.Description, pla
 		return d, nil, err
 	}
 	spec.Source.Registry.DockerConfig = cmp.Or(spec.Source.Registry.DockerConfig, artifact.OwnCredentials())
-	d, st, err := describeSigned(ctx, spec)
+	d, st, err := admin.DescribeSigned(ctx, spec)
 	if err != nil {
 		return nil, nil, err
 	}
 	return d, st.Platforms, nil
-}
-
-func describeSigned(ctx context.Context, spec plugin.Spec) (*plugin.Description, *artifact.Statement, error) {
-	st, err := spec.Source.Statement(ctx, spec.Version)
-	if err != nil {
-		return nil, nil, fmt.Errorf("fetch %w", err)
-	}
-	d := &plugin.Description{
-		Name: st.Name, Version: st.Version, Kinds: st.Kinds, Services: st.Services, Capabilities: st.Capabilities, Schema: &pluginv1.Block{},
-	}
-	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(st.Schema, d.Schema); err != nil {
-		return nil, nil, fmt.Errorf("read its schema: %w", err)
-	}
-	return d, st, nil
 }
 
 // inspect asks a local program to describe itself. If we're root and the plugin's block has no checksum, the program

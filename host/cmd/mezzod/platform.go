@@ -1,21 +1,23 @@
-package artifact
+package main
 
 import (
 	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 )
 
-// PlatformOf returns the platform in a program's header, or Any for a script. It parses the header itself, because
+// platformOf returns the platform in a program's header, or artifact.Any for a script. It parses the header itself, because
 // importing debug/elf and its siblings would link their decompressors and DWARF code into the daemons.
-func PlatformOf(program []byte) (string, error) {
+func platformOf(program []byte) (string, error) {
 	const elfData, elfABI, elfMachine, machoCPU, peOffset, shortest = 5, 7, 18, 4, 60, 64
 	var system, arch string
 	le := binary.LittleEndian
 	switch {
 	case bytes.HasPrefix(program, []byte("#!")):
-		return Any, nil
+		return artifact.Any, nil
 	case len(program) < shortest:
 	case bytes.HasPrefix(program, []byte("\x7fELF")):
 		system = map[byte]string{0: "linux", 2: "netbsd", 3: "linux", 9: "freebsd", 12: "openbsd"}[program[elfABI]]
