@@ -14,7 +14,8 @@ const apiDescription = "Runs and shows the jobs of a Mezzo cluster. Sign in as a
 
 func openAPI() string {
 	checkRoutes(jobRoutes, slices.Concat(parseFiles(jobsAPIDir), parseFiles(jobsDir+"/api")))
-	files := slices.Concat(parseFiles(jobsDir), parseFiles("internal/cluster/team/group"), parseFiles("internal/container/syncproto"))
+	files := slices.Concat(parseFiles(jobsDir), parseFiles("internal/cluster/team/group"), parseFiles("internal/cluster/replica"),
+		parseFiles("internal/container/syncproto"))
 	s := newSchemas(files, omittedFields)
 	paths := map[string]object{}
 	for _, r := range jobRoutes {
