@@ -27,54 +27,6 @@ follow_cluster = true
 
 `
 
-// What init and join wrote, of the lines that are now defaults. These are facts about old releases, and must not follow the defaults.
-const (
-	wroteAuthorizer = `
-plugin "authorizer" "opa" {
-  $USER
-  config { shared = true }
-}`
-	wroteAllocator = `
-plugin "allocator" "drf" {
-  $USER
-  config { record_usage = true }
-}`
-	wroteHook = `
-plugin "hook" "cluster" {
-  $USER
-  config { range = $RANGE }
-}`
-	wroteContainers02 = `
-plugin "isolator" "cgroups" {}
-plugin "volume" "local" {}`
-	wroteConfinement03 = `
-private_files         = true
-seccomp_without_image = true`
-	wroteContainers03 = `
-plugin "isolator" "cgroups" {
-  config { limit_swap = true }
-}
-plugin "isolator" "disk" {
-  config {
-    method                = "auto"
-    exempt_partial_groups = true
-    keep_free             = "4GiB"
-  }
-}
-plugin "volume" "local" {
-  config { team_share = 0.8 }
-}`
-	wroteNetwork02 = `
-plugin "isolator" "cluster" {}`
-	wroteNetwork03 = `
-plugin "isolator" "cluster" {
-  config {
-    blocked_ranges = ["169.254.0.0/16", "100.100.100.200/32", "168.63.129.16/32"]
-    reserved_ports = $DAEMON_PORTS
-  }
-}`
-)
-
 var (
 	// commentOf03 matches comments that only 0.3.0 wrote. Its settings wouldn't tell, since operators have added them to older files.
 	commentOf03     = regexp.MustCompile(`# (A task's downloads reach only|Keeps apart the tasks|A task can't get around its memory)`)
@@ -85,7 +37,7 @@ var (
 // isLong reports whether an own file lacks follow_cluster. A file with a syntax error counts as long.
 func isLong(own []byte) bool {
 	body, problems := hclfile.Parse("", own)
-	return problems.HasErrors() || body.Attributes["follow_cluster"] == nil
+	return problems.HasErrors() || body.Attributes[followAttribute] == nil
 }
 
 // HasLongFile reports whether the daemon's own file was written by an earlier release.
@@ -112,21 +64,11 @@ func TraitsOfLongFiles(folder string) (*Traits, error) {
 }
 
 // wrote returns the defaults that init or join wrote into a long file.
-func (s setup) wrote(d Daemon, long []byte) string {
-	onNetwork := s.hasNetwork() && s.AgentOnNetwork
-	switch {
-	case d == Master:
-		return wroteAllocator + wroteAuthorizer + when(s.hasNetwork(), wroteHook)
-	case d == Scheduler:
-		return when(s.hasNetwork(), `default_network = "cluster"`)
-	case len(s.OfferedPorts) > 0 || commentOf03.Match(long):
-		return "agent {\n$ALL_RESOURCES\nmax_output_size = \"50MiB\"\nfetcher_isolation = true" +
-			when(s.Traits.Containers, wroteConfinement03) + "\n}" +
-			wroteAuthorizer + when(s.Traits.Containers, wroteContainers03) + when(onNetwork, wroteNetwork03)
-	default:
-		return `agent { max_output_size = "50MiB" }` +
-			wroteAuthorizer + when(s.Traits.Containers, wroteContainers02) + when(onNetwork, wroteNetwork02)
+func (s setup) wrote(d Daemon, long []byte) []byte {
+	if d == Agent && len(s.OfferedPorts) == 0 && !commentOf03.Match(long) {
+		return s.expand("wrote/agent-0.2.0", false)
 	}
+	return s.expand("wrote/"+string(d), false)
 }
 
 // WithoutUnedited returns the short form of a long file: it has follow_cluster, and lacks the lines that init wrote and nobody edited.
@@ -141,7 +83,7 @@ func (m *Member) WithoutUnedited(own []byte) ([]byte, error) {
 // shorten returns the short form of a long file. It returns a file with a syntax error as it is, so that the loader reports the error.
 func (s setup) shorten(d Daemon, long []byte) []byte {
 	own, problems := hclwrite.ParseConfig(append(bytes.TrimSpace(hclfile.Text(long)), '\n'), "", hcl.InitialPos)
-	wrote, others := hclwrite.ParseConfig(s.expand(s.wrote(d, long)+"\n"), "", hcl.InitialPos)
+	wrote, others := hclwrite.ParseConfig(s.wrote(d, long), "", hcl.InitialPos)
 	if problems.HasErrors() || others.HasErrors() {
 		return long
 	}

@@ -1,0 +1,2 @@
+#when network
+default_network = "cluster"
