@@ -58,11 +58,18 @@ func MemberOf(ownFile string) (*Member, error) {
 		return nil, fmt.Errorf("find the host name: %w", err)
 	}
 	data := config
-	if config == InstalledConfig {
+	if isSameFile(config, InstalledConfig) {
 		data = InstalledData
 	}
 	return &Member{
 		Daemon: daemon, OwnFile: ownFile, Folder: filepath.Join(data, name[:len(name)-len(".hcl")]),
 		Machine: net.JoinHostPort(record.Address, strconv.Itoa(record.Port)), Host: host,
 	}, nil
+}
+
+// isSameFile reports whether two paths lead to the same file, also through links.
+func isSameFile(a, b string) bool {
+	first, _ := os.Stat(a) // SameFile is false for nil
+	second, _ := os.Stat(b)
+	return os.SameFile(first, second)
 }
