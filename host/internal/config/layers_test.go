@@ -155,3 +155,23 @@ func TestShortFileNeedsItsMachine(t *testing.T) {
 		t.Errorf("got %v, want an error about machine.json", err)
 	}
 }
+
+func TestRefusalHidesWhatTheMachineHasRead(t *testing.T) {
+	t.Setenv("PASSWORD", "Hunter2-env")
+	t.Setenv("MEZZO_VAR_token", "hunter2-var")
+	path := follower(t, "")
+	if err := os.WriteFile(filepath.Join(filepath.Dir(path), "key"), []byte("user me\nhunter2-file\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, value := range []string{`env("PASSWORD")`, `upper(substr(env("PASSWORD"), 0, 9))`, `"x${var.token}"`, `file("key")`} {
+		text := "variable \"token\" { sensitive = true }\nmachines \"a\" {\n agent { reconfiguration_policy = " + value + " }\n}"
+		_, err := LoadAt(path, clusterfile.Revision{Number: 1, Text: text})
+		if err == nil || !strings.Contains(strings.ToLower(err.Error()), "hunter2") {
+			t.Fatalf("%s gives %v, want an error that quotes the value", value, err)
+		}
+		problem := clusterfile.Refusal(err).Problem
+		if strings.Contains(strings.ToLower(problem), "hunter2") || !strings.Contains(problem, `is not one of "equal"`) {
+			t.Errorf("%s gives %q, want the reason without the value", value, problem)
+		}
+	}
+}

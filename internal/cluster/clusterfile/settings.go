@@ -89,10 +89,7 @@ func overridden(shared, own Settings) (paths []string) {
 	return paths
 }
 
-// Refusal returns the answer of a daemon that can't run a revision. It leaves out the source lines in the error, since those of the
-// own file can have secrets.
+// Refusal returns the answer of a daemon that can't run a revision, without what may be a secret of the machine.
 func Refusal(err error) replica.SettingsCheck {
-	return replica.SettingsCheck{Problem: sourceLine.ReplaceAllString(err.Error(), "")}
+	return replica.SettingsCheck{Problem: hclfile.Redact(err)}
 }
-
-var sourceLine = regexp.MustCompile(`\n[ \d]{4,} \| .*`)

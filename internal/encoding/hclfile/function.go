@@ -57,7 +57,7 @@ func envFunction() function.Function {
 				return cty.NilVal, function.NewArgErrorf(2, "env takes a name and at most one default")
 			}
 			if v, ok := os.LookupEnv(args[0].AsString()); ok {
-				return cty.StringVal(v), nil
+				return private(cty.StringVal(v)), nil
 			}
 			if len(args) == 2 {
 				return args[1], nil
@@ -77,7 +77,7 @@ func fileFunction(folder string) function.Function {
 			if err != nil {
 				return cty.NilVal, function.NewArgError(0, err)
 			}
-			return cty.StringVal(string(text)), nil
+			return private(cty.StringVal(string(text))), nil
 		},
 	})
 }

@@ -140,6 +140,9 @@ func (s *Scope) bind(name string) cty.Value {
 		s.fail(&v.at, "Missing value", "%s", strings.TrimSpace(fmt.Sprintf("Pass %s %s=VALUE, or give the variable a default. %s", s.options.Flag, name, v.description)))
 		return cty.DynamicVal
 	}
+	if v.sensitive {
+		private(v.value)
+	}
 	value, err := convert.Convert(v.value, v.kind)
 	if err == nil {
 		err = s.options.Check(value)
