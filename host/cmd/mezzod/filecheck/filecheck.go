@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 
 	"github.com/hashicorp/hcl/v2"
@@ -56,7 +57,7 @@ func Check(ctx context.Context, name string, f *clusterfile.File) (warnings []st
 func (c *checker) checkBlock(ctx context.Context, b *hclsyntax.Block, r *rules) {
 	if r.unknown {
 		for _, a := range b.Body.Attributes {
-			c.checkAttribute(a, rule{})
+			c.checkAttribute(a, rule{hasSecret: func(v cty.Value) bool { return looksSecret(a.Name, v) }})
 		}
 		for _, inner := range b.Body.Blocks {
 			c.checkBlock(ctx, inner, r)
@@ -146,4 +147,20 @@ func (c *checker) fail(at hcl.Range, summary, format string, args ...any) {
 
 func (c *checker) warn(b *hclsyntax.Block, format string, args ...any) {
 	c.warnings = append(c.warnings, fmt.Sprintf("%s:%d: ", c.name, b.TypeRange.Start.Line)+fmt.Sprintf(format, args...))
+}
+
+var secretName = regexp.MustCompile(`(?i)(password|passphrase|secret|token|credential|authorization|(api|access|private|secret|license).?key)s?$`)
+
+// looksSecret is like hasSecret, for a plugin without a schema. It goes by the names of the attribute and of the members inside it.
+func looksSecret(name string, v cty.Value) bool {
+	for path, part := range cty.DeepValues(cty.ObjectVal(map[string]cty.Value{name: v})) {
+		if len(path) == 0 {
+			continue
+		}
+		member, _ := path[len(path)-1].(cty.GetAttrStep)
+		if secretName.MatchString(member.Name) && anyKnown(part, func(v cty.Value) bool { return v.Type() == cty.String }) {
+			return true
+		}
+	}
+	return false
 }

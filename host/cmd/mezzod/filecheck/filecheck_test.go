@@ -36,6 +36,8 @@ func TestMistakes(t *testing.T) {
 		{body: `tracing { headers = local.h }`, rest: `locals { h = { a = "hunter2" } }`, want: "Secret"},
 		{body: `master { identity_issuer = "https://me:hunter2@example.com" }`, want: "Secret"},
 		{body: "plugin \"hook\" \"x\" {\n config { url = \"zk://me:hunter2@example.com\" }\n}", want: "Secret"},
+		{body: "plugin \"hook\" \"x\" {\n config { api_key = \"hunter2\" }\n}", want: "Secret"},
+		{body: "plugin \"hook\" \"x\" {\n config { logins = [{ Password = \"hunter2\" }] }\n}", want: "Secret"},
 		{body: "agent {\n images { docker_config = jsonencode({ auths = \"hunter2\" }) }\n}", want: "Secret"},
 		{rest: "variable \"v\" {\n sensitive = true\n default = \"hunter2\"\n}", want: "c.hcl:6:2: Secret"},
 	} {
@@ -59,7 +61,7 @@ agent {
 tracing { headers = { authorization = "Bearer ${trimspace(file("/no/such/file"))}" } }
 plugin "volume" "site" {
   drivers = ["nfs"]
-  config { anything = 1 }
+  config { anything = { token = env("TOKEN"), token_file = "/etc/token", use_password = true } }
 }`, `variable "rack" { type = string }`)
 	if err != nil || len(warnings) != 1 || !strings.Contains(warnings[0], `volume "site"`) {
 		t.Errorf("got %v and the warnings %q, want only a warning about the plugin", err, warnings)
