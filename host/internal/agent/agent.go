@@ -225,6 +225,9 @@ func (a *Agent) handle(ev numbered) {
 		a.resized(e)
 	}
 	a.budget.Then(a.settleAll)
+	if a.link.refusal == portClashReason {
+		a.budget.Then(a.sendRefusal)
+	}
 }
 
 // setInfo updates the description after the id or the resources have changed.

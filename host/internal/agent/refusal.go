@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // Refusal says why the machine can't launch any task. It's zero if the machine can.
@@ -53,7 +54,19 @@ func (a *Agent) sendRefusal() {
 
 // refusalForMaster returns why the agent must not be offered. Messages require valid UTF-8, which a path in the reason may not be.
 func (a *Agent) refusalForMaster() string {
-	return strings.ToValidUTF8(cmp.Or(a.unfit.Reason, a.holdReason), "?")
+	return strings.ToValidUTF8(cmp.Or(a.unfit.Reason, a.holdReason, a.portClash()), "?")
+}
+
+const portClashReason = "running tasks use ports that its resources now give to another role; it takes new tasks once those have ended"
+
+// portClash returns portClashReason if ports that are in use count as free, because their static reservation has changed in a restart.
+func (a *Agent) portClash() string {
+	a.recount()
+	ports := a.used.Filter(func(r resource.Resource) bool { return r.Kind != resource.KindScalar })
+	if ports.Flatten().Intersect(a.free.Flatten()).IsEmpty() {
+		return ""
+	}
+	return portClashReason
 }
 
 // refusedStatus returns the status of a task that fails because of the agent.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/agent/containerizer"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 )
 
@@ -55,5 +56,23 @@ func TestHoldOnlyStopsOffers(t *testing.T) {
 	}
 	if want := []string{"behind", "down", "behind", ""}; !slices.Equal(got, want) {
 		t.Errorf("the master heard %q, want %q", got, want)
+	}
+}
+
+// The master would offer a port a second time if its static reservation changed while a task uses it.
+func TestPortInUseIsNotOfferedToAnotherRole(t *testing.T) {
+	t.Parallel()
+	for after, want := range map[string]string{"cpus:4;ports(web):[80-90]": portClashReason, "cpus:4;ports:[80-80];ports(web):[81-90]": ""} {
+		r := newRig(t, func(c *Config) { c.Resources = parse(t, "cpus:4;ports:[80-90]") })
+		r.register()
+		c := r.run("t1", uses(t, "cpus:1;ports:[80-80]"))
+		r.cfg.Resources = parse(t, after)
+		r.start(containerizer.Recovered{ID: c, State: containerizer.Running, Pid: 42})
+		if r.register(); r.a.link.refusal != want {
+			t.Errorf("with %s, the master heard %q, want %q", after, r.a.link.refusal, want)
+		}
+		if r.exited(c, 0); r.a.link.refusal != "" {
+			t.Errorf("after the task has ended, the master heard %q", r.a.link.refusal)
+		}
 	}
 }
