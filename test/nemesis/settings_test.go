@@ -5,6 +5,7 @@ package nemesis
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -183,22 +184,29 @@ func (s *settings) whole(ctx context.Context, _ time.Duration) error {
 	return s.checkFlags(ctx, fmt.Sprint(number))
 }
 
+// checkFlags asks each master and agent for the setting that it really uses.
 func (s *settings) checkFlags(ctx context.Context, want string) error {
-	for n := range s.machines {
-		for port, name := range map[int]string{agentPort: "max_sandboxes_per_principal", masterPort: "max_completed_frameworks"} {
-			if port == masterPort && !s.hasMaster(n) {
-				continue
-			}
-			var got struct{ Flags map[string]string }
-			if err := s.admin.get(ctx, address(n, port), "/flags", &got); err != nil {
-				return err
-			}
-			if got.Flags[name] != want {
-				return fmt.Errorf("%s runs with %s = %q, not %s", address(n, port), name, got.Flags[name], want)
-			}
-		}
+	var agents cluster.Slaves
+	if err := s.admin.get(ctx, s.anyMaster(), "/slaves", &agents); err != nil {
+		return err
 	}
-	return nil
+	var err error
+	for _, agent := range agents.Slaves {
+		err = errors.Join(err, s.checkFlag(ctx, s.anyMaster(), "/agents/"+agent.ID+"/flags", "max_sandboxes_per_principal", want))
+	}
+	for _, master := range s.allMasters() {
+		err = errors.Join(err, s.checkFlag(ctx, master, "/flags", "max_completed_frameworks", want))
+	}
+	return err
+}
+
+func (s *settings) checkFlag(ctx context.Context, daemon, path, name, want string) error {
+	var got struct{ Flags map[string]string }
+	err := s.admin.get(ctx, daemon, path, &got)
+	if err == nil && got.Flags[name] != want {
+		return fmt.Errorf("%s%s has %s = %q, not %s", daemon, path, name, got.Flags[name], want)
+	}
+	return err
 }
 
 // finish checks the machines once more, since one of them may have been replaced after the last rollout.

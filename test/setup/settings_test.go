@@ -60,6 +60,9 @@ func TestBadClusterFiles(t *testing.T) { //nolint:paralleltest // it starts many
 func TestMachinesFollowTheClusterFile(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	shared, vendor := t.TempDir(), cluster.NewVendor(t)
 	publishMine(t, shared, vendor, "1.0.0")
+	guide, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/cluster-file.md"))
+	recorded.Must(t, err)
+	cluster.Write(t, shared, "cluster-file.md", string(guide))
 	runSettings(t, shared, fmt.Sprintf("KEY=%q", vendor.Key), "following.sh")
 }
 

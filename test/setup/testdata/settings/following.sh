@@ -1,8 +1,13 @@
 power_on 1
 found
 for n in 2 3; do add $n; done
-write first
-apply
+
+step the first file in the guide
+awk '/^```hcl/ { inside = 1; next } inside && /^```/ { exit } inside' shared/cluster-file.md >cluster.hcl
+apply -m 'larger logs' 2>&1
+same "$(admin run --constraint pool=cad -- hostname)" m2
+on 2 mezzo config show --changed $dir/agent.hcl | grep -E 'max_output_size|attributes|listen|limit_swap'
+admin cluster history
 
 # begin FLAGS starts a rollout, and returns while m2, its first machine, is on trial.
 begin() {

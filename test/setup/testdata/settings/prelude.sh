@@ -55,8 +55,8 @@ tasks_get() {
 	for n in "${@:2}"; do same "m$n $(admin run --constraint hostname=m$n -- 'echo $MARK $MINE')" "m$n $1"; done
 }
 
-# flag N PORT NAME prints a setting that a running master or agent uses.
-flag() { curl -fsS -m 20 --cacert ca.pem -u "admin:$(cat admin)" https://10.7.0.$1:$2/flags | jq -er ".flags.$3"; }
+# flag N PORT NAME prints a setting that a running master or agent uses. An agent's certificate doesn't name its address.
+flag() { curl -fsSk -m 20 -u "admin:$(cat admin)" https://10.7.0.$1:$2/flags | jq -er ".flags.$3"; }
 
 # state N DAEMON FILTER prints a part of a daemon's copy of the cluster's file.
 state() { on $1 cat $dir/$2/cluster-file.json | jq -r "$3"; }
