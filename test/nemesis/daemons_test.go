@@ -126,7 +126,8 @@ func (d *daemons) readLogs() {
 			}
 		}
 		for _, line := range exitLine.FindAllString(m.log("command"), -1) {
-			if !strings.Contains(line, "no space left on device") {
+			// The release's command doesn't know that a daemon exits with 75 to change its settings.
+			if !strings.Contains(line, "no space left on device") && !strings.Contains(line, "(exit status 75)") {
 				d.breach(daemonsSound, "on %s: %s", m.name, line)
 			}
 		}
