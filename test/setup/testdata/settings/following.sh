@@ -64,7 +64,7 @@ power_off 9
 power_on 9
 eventually '[ "$(state 2 agent .trying)" = null ]'
 tasks_get 'second 1.0.0' 1 2 3
-admin status || true
+refused 'rollout of revision 4 .* is unfinished' admin status
 
 step the same command finishes the rollout, also after it died once more
 begin --healthy-for 1m
