@@ -125,6 +125,9 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 	if i.attributes = attributes(a.found); len(missing) > 0 && i.memory.Attributes != nil {
 		i.attributes = i.memory.Attributes // the GPUs may come back while the agent runs, and it takes attributes only at its start
 	}
+	if c.Optional && len(i.memory.GPUs) == 0 {
+		i.remember() // an agent that has started without GPUs doesn't call Recover now, but restarts when it sees the list
+	}
 	learned := i.learnTopology()
 	i.monitor = newMonitor(ctx, i.check, a.found, missing)
 	i.monitor.absence = i.memory.explain(missing, a.err)
@@ -183,10 +186,14 @@ func (i *Isolator) Recover(_ context.Context, r isolator.RecoverRequest) ([]isol
 	}
 	i.ledger.restore(held, r.Ended)
 	i.ledger.restoreSharing(handles)
+	i.remember()
+	return nil, nil
+}
+
+func (i *Isolator) remember() {
 	if err := i.memory.save(i.ledger.all(), i.attributes); err != nil {
 		i.log.Warn("can't save the list of GPUs; after a restart, the agent won't notice if one of them is missing", "error", err)
 	}
-	return nil, nil
 }
 
 // Prepare gives the container as many GPUs as its resources say, or the GPU of its holder, and the driver's files if it wants them.
