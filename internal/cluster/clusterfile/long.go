@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/hclsyntax"
@@ -88,11 +90,25 @@ func (s setup) shorten(d Daemon, long []byte) []byte {
 		return long
 	}
 	subtract(own.Body(), wrote.Body())
-	agent := own.Body().FirstMatchingBlock("agent", nil)
-	if agent != nil && s.Resources != "" && len(s.OfferedPorts) > 0 && agent.Body().GetAttribute("resources") == nil {
-		set(agent.Body(), "resources", cty.StringVal(s.Resources)) // --resources shared its line with the ports
+	if agent := own.Body().FirstMatchingBlock("agent", nil); agent != nil && len(s.OfferedPorts) > 0 {
+		s.keepResources(agent.Body())
 	}
 	return hclwrite.Format(append([]byte(ShortHeader), closeGaps(own.BuildTokens(nil)).Bytes()...))
+}
+
+// keepResources keeps what a long file's resources meant, now that they merge with the default ports.
+func (s setup) keepResources(agent *hclwrite.Body) {
+	edited := agent.GetAttribute("resources")
+	if edited == nil {
+		if s.Resources != "" { // --resources shared its line with the ports
+			set(agent, "resources", cty.StringVal(s.Resources))
+		}
+		return
+	}
+	if text, err := strconv.Unquote(expression(edited)); err == nil && !strings.Contains(text, "ports") && !strings.Contains(text, "${") {
+		s.OfferedPorts = []PortRange{{31000, 32000}} // what an agent offers if its resources have no ports
+		set(agent, "resources", cty.StringVal(s.withPorts(text)))
+	}
 }
 
 // subtract removes from own what is still as init wrote it. What was deleted from own is turned off, so that no default brings it back.

@@ -65,6 +65,7 @@ func TestShortFormKeepsOnlyEdits(t *testing.T) {
 		"changed value": {"0.3.0", []string{`keep_free = "4GiB"`, "# Our disks are large.\nkeep_free = \"9GiB\""},
 			[]string{`plugin "isolator" "disk"`, `# Our disks are large. keep_free = "9GiB" } }`}, []string{"method"}},
 		"changed ports": {"0.3.0", []string{"ports:[1024-", "ports:[2000-"}, []string{"cpus:4;ports:[2000-"}, nil},
+		"deleted ports": {"0.3.0", []string{";ports:[1024-5049,5058-32767]", ""}, []string{`"cpus:4;ports:[31000-32000]"`}, nil},
 		"deleted line":  {"0.3.0", []string{"private_files ", "# private_files "}, []string{"private_files = null"}, []string{"seccomp_without"}},
 		"replaced plugin": {"0.3.0", []string{`"volume" "local"`, `"volume" "ours"`},
 			[]string{`plugin "volume" "local" { enabled = false }`, `"ours" { config {`}, nil},
