@@ -29,6 +29,9 @@ puts all machines back, and exits with 1. Without a confirmation, a machine goes
 
 Machines that are off follow when they return. If the command is interrupted, run it again. Only one such command can run at a time.
 
+It compares settings as they're written, so new contents behind file() or env() aren't a change. To roll out a new secret, give its
+file a new name.
+
 The file may also have what 'mezzo team apply' takes. The teams change after the machines, and those that the file doesn't name stay.
 The first file also does what 'mezzo cluster adopt' does.`
 
