@@ -167,7 +167,9 @@ func TestRollout(t *testing.T) {
 // rollout is still checking their health.
 func (f *fleet) loseAgentInRollout() {
 	t, result := f.T, make(chan cluster.Result, 1)
-	go func() { result <- f.rollout("1.1.0", "--canaries", "2", "--healthy-for", "2m", "--agent-timeout", "1s") }()
+	go func() {
+		result <- f.rollout("1.1.0", "--canaries", "2", "--healthy-for", "2m", "--agent-timeout", "1s")
+	}()
 	var victim *cluster.Agent
 	cluster.Eventually(t, "two agents have stored the version", func() error {
 		upgraded := slices.DeleteFunc(slices.Clone(f.Agents), func(a *cluster.Agent) bool {
