@@ -56,12 +56,30 @@ func (m *Member) Compare(from, to Revision) (check replica.SettingsCheck, _ erro
 	shared := func(layers []Layer) Settings {
 		return flatten(m.Daemon, slices.DeleteFunc(slices.Clone(layers), func(l Layer) bool { return l.file == nil }))
 	}
-	check.Merged = Diff(flatten(m.Daemon, before), flatten(m.Daemon, after))
+	merged := flatten(m.Daemon, after)
+	check.Merged = Diff(flatten(m.Daemon, before), merged)
 	check.Effect = effectOf(check.Merged)
-	check.Changes = Diff(shared(before), shared(after))
+	listed := shared(after)
+	if len(before) == 1 && len(after) > 1 { // a long file gets the release's defaults
+		maps.Copy(listed, newDefaults(flatten(m.Daemon, after[:1]), merged, check.Merged))
+	}
+	check.Changes = Diff(shared(before), listed)
 	check.Overridden = overridden(shared(after), flatten(m.Daemon, after[len(after)-1:]))
 	return check, nil
 }
+
+// newDefaults returns the defaults that some changes put into effect. All values are from defaults, since the own file can have secrets.
+func newDefaults(defaults, merged Settings, changes []replica.SettingChange) Settings {
+	found := Settings{}
+	for _, c := range changes {
+		if c.New == defaults[c.Path] && merged[pluginPath.FindString(c.Path)+".enabled"] != "false" {
+			found[c.Path] = c.New
+		}
+	}
+	return found
+}
+
+var pluginPath = regexp.MustCompile(`^plugin\.[^.]+\.[^.]+`)
 
 // reloadable matches the paths inside a plugin's block. Of those, needsRestart matches the ones that a daemon reads only when it starts.
 var (

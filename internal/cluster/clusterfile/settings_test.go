@@ -79,3 +79,35 @@ func TestRefusalHasNoSourceLines(t *testing.T) {
 		t.Errorf("the problem is %q, want the position but not the line", problem)
 	}
 }
+
+func TestCompareListsNewDefaultsWithoutOwnValues(t *testing.T) {
+	m, _ := longMachine(t, "0.2.0", `"50MiB"`, `"7MiB"`, `"volume" "local" {}`, `"volume" "ours" { password = "hunter2" }`)
+	check, err := m.Compare(Revision{}, forAll(`agent { private_files = false }`))
+	for _, want := range []replica.SettingChange{
+		{Path: "agent.fetcher_isolation", New: "true"},
+		{Path: "agent.private_files", New: "false"},
+		{Path: "plugin.isolator.disk", New: "{}"},
+	} {
+		if err != nil || !slices.Contains(check.Changes, want) {
+			t.Errorf("the changes %v (%v) lack %v", check.Changes, err, want)
+		}
+	}
+	for _, c := range check.Changes {
+		if c.Old != "" || c.Path == "agent.max_output_size" || strings.HasPrefix(c.Path, "plugin.volume") {
+			t.Errorf("%v is listed, although the own file decides it", c)
+		}
+	}
+}
+
+func TestCompareSaysWhyAnAdoptedMasterReloads(t *testing.T) {
+	agent, _ := longMachine(t, "0.3.0")
+	m, err := MemberOf(filepath.Join(filepath.Dir(agent.OwnFile), "master.hcl"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	check, err := m.Compare(Revision{}, forAll(`agent { gc_delay = "1h" }`))
+	want := []replica.SettingChange{{Path: "plugin.allocator.drf.config.filter_gpu_resources", New: "false"}}
+	if err != nil || check.Effect != replica.ReloadPlugins || !slices.Equal(check.Changes, want) {
+		t.Errorf("got %+v (%v), want a reload for %v", check, err, want)
+	}
+}
