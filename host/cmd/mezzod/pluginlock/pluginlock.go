@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
@@ -48,6 +50,8 @@ func addUnused(ctx context.Context, s *config.Settings, lock config.Lock) error 
 		return err
 	}
 	files, err := os.ReadDir(dir)
+	unused := map[string]*config.Locked{}
+	var described sync.WaitGroup
 	for _, file := range files {
 		kindName, name, _ := strings.Cut(strings.TrimSuffix(file.Name(), ".exe"), "-")
 		k, _ := kind.Find(kindName)
@@ -55,9 +59,18 @@ func addUnused(ctx context.Context, s *config.Settings, lock config.Lock) error 
 		if _, done := lock.Plugins[key]; done || !usable || strings.Contains(name, ".") {
 			continue
 		}
-		// A program that fails here stays unlocked, which is reported when a configuration names it.
-		if locked, err := Describe(ctx, plugin.Spec{Kind: kindName, Name: name, Binary: filepath.Join(dir, file.Name())}); err == nil {
-			lock.Plugins[key] = locked
+		entry := &config.Locked{}
+		unused[key] = entry
+		described.Go(func() {
+			if locked, err := Describe(ctx, plugin.Spec{Kind: kindName, Name: name, Binary: filepath.Join(dir, file.Name())}); err == nil {
+				*entry = locked
+			}
+		})
+	}
+	described.Wait()
+	for key, entry := range unused {
+		if entry.SHA256 != "" { // a program that has failed stays unlocked, which is reported when a configuration names it
+			lock.Plugins[key] = *entry
 		}
 	}
 	return cmp.Or(err, ctx.Err())
@@ -112,7 +125,10 @@ func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error)
 		defer os.RemoveAll(dir)
 		content, err := os.ReadFile(spec.Binary)
 		spec.Binary = filepath.Join(dir, filepath.Base(spec.Binary))
-		if err = errors.Join(err, os.WriteFile(spec.Binary, content, 0o600), os.Chmod(spec.Binary, 0o755)); err != nil { //nolint:gosec // a program
+		syscall.ForkLock.RLock()                                                                        // a child that inherited the open file would keep it from being executed
+		err = errors.Join(err, os.WriteFile(spec.Binary, content, 0o600), os.Chmod(spec.Binary, 0o755)) //nolint:gosec // a program
+		syscall.ForkLock.RUnlock()
+		if err != nil {
 			return nil, err
 		}
 	}
