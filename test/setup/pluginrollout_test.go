@@ -15,3 +15,10 @@ func TestPluginRolloutTriesContainers(t *testing.T) { //nolint:paralleltest // i
 	publishMine(t, shared, vendor, "1.0.0", "1.1.0", "1.2.0")
 	runSettings(t, shared, fmt.Sprintf("KEY=%q", vendor.Key), "own-plugin.sh")
 }
+
+func TestPluginRolloutStopsAtAHangingLaunch(t *testing.T) {
+	t.Parallel()
+	shared, vendor := t.TempDir(), cluster.NewVendor(t)
+	publishMine(t, shared, vendor, "1.0.0", "1.3.0")
+	runSettings(t, shared, fmt.Sprintf("KEY=%q", vendor.Key), "hanging-launch.sh")
+}

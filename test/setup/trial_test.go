@@ -60,7 +60,7 @@ func TestTrialLeavesNothingBehind(t *testing.T) {
 		interrupt INT
 		clean 1
 		interrupt KILL
-		on 1 mezzo job status | grep mezzo-doctor
+		on 1 mezzo job status -o json | jq -e 'map(select(.name | startswith("mezzo-doctor")) | .one_off) | unique == [true]'
 		unblock 1
 		doctor 1 -o json | jq -e '[.findings[] | select(.check == "container" and .state == "ok")] | length == 1'
 		clean 1`,

@@ -176,7 +176,7 @@ func (r *pluginRollout) forward(ctx context.Context, version string) error {
 		batch := rest[:min(size, len(rest))]
 		rest = rest[len(batch):]
 		r.say("Upgrading to %s: %s", version, namesOf(batch))
-		if batch, err = r.upgrade(ctx, batch, version); err == nil {
+		if batch, err = r.upgrade(ctx, batch, version, len(done) == 0); err == nil {
 			err = r.watch(ctx, batch, done)
 		}
 		if done = append(done, batch...); err == nil {
@@ -200,14 +200,14 @@ func (r *pluginRollout) resume(ctx context.Context, done []*target) error {
 
 // upgrade upgrades a batch, and returns the agents that it didn't skip. It skips agents that are already down, because
 // their failure says nothing about the new version.
-func (r *pluginRollout) upgrade(ctx context.Context, batch []*target, version string) (upgraded []*target, err error) {
+func (r *pluginRollout) upgrade(ctx context.Context, batch []*target, version string, canaries bool) (upgraded []*target, err error) {
 	err = fleet.InParallel(batch, func(t *target) error {
 		now, err := t.status(ctx)
 		if t.agent.Err = err; err != nil {
 			return ctx.Err()
 		}
 		t.before, t.version = now, now.Release.Version
-		return t.upgrade(ctx, version)
+		return t.upgrade(ctx, version, canaries)
 	})
 	for _, t := range batch {
 		if t.agent.Err == nil {

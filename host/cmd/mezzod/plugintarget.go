@@ -66,8 +66,9 @@ func (t *target) failTrial(result trial.Result) error {
 	return fmt.Errorf("%s: the trial container has failed: %s", t.agent.Name, result.Reason)
 }
 
-// upgrade changes the version. If the trial container has passed before that, it must not fail afterward.
-func (t *target) upgrade(ctx context.Context, version string) error {
+// upgrade changes the version. If the trial container has passed before that, it must pass afterward. Only an agent that
+// isn't a canary may have filled up meanwhile.
+func (t *target) upgrade(ctx context.Context, version string, isCanary bool) error {
 	t.beginWatch(ctx)
 	rehearsal := t.rehearse(ctx)
 	if err := t.change(ctx, version, plugin.Rollout); err != nil {
@@ -77,7 +78,7 @@ func (t *target) upgrade(ctx context.Context, version string) error {
 		return err
 	}
 	result := t.watch.TryContainer(ctx)
-	if result.Outcome == trial.Failed {
+	if result.Outcome == trial.Failed || result.Crowded && isCanary {
 		return t.failTrial(result)
 	}
 	if result.Outcome == trial.NotTried && ctx.Err() == nil {

@@ -74,19 +74,16 @@ func (t *tester) recheck(ctx context.Context) error {
 	return nil
 }
 
-// tryContainer tries again while no job scheduler leads, or the machine has no room. A later batch may stay full, but the container
-// must run on the first machine, and on those of the masters, where the change itself may keep it from being placed.
+// tryContainer accepts that a machine of a later batch has filled up. But the container must run on the first machine, and on those of
+// the masters, where the change itself may keep it from being placed.
 func (t *tester) tryContainer(ctx context.Context) error {
 	if !t.worked {
 		return nil
 	}
 	result := t.watch.TryContainer(ctx)
-	for end := time.Now().Add(restartTime); result.Outcome == trial.NotTried && time.Now().Before(end); result = t.watch.TryContainer(ctx) {
-		if err := backoff.Sleep(ctx, time.Second); err != nil {
-			return err
-		}
-	}
 	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
 	case result.Outcome == trial.Failed:
 		return fmt.Errorf("the trial container has failed: %s", result.Reason)
 	case result.Outcome == trial.NotTried && (t.isCanary || t.machine.votes()):

@@ -18,6 +18,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/mod/semver"
+
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
@@ -36,6 +38,8 @@ const (
 	RunTime = 75 * time.Second
 	// patience limits the search for the agent and a scheduler, and cleanupTime the removal of a job.
 	patience, cleanupTime = 10 * time.Second, 20 * time.Second
+	// firstRelease is the first version whose agents make the probe's image. It includes the builds before that release.
+	firstRelease = "v0.4.0-0"
 )
 
 var errNoLogin = errors.New("that needs an administrator's login")
@@ -61,13 +65,16 @@ type Result struct {
 	Probe *probe.Result
 	// refused is set if a policy has refused the job or its task.
 	refused bool
+	// Crowded is set if the job wasn't tried because it had to wait for resources.
+	Crowded bool
 }
 
 func notTried(why error) Result {
 	if errors.Is(why, context.DeadlineExceeded) {
 		why = errors.New("it has taken too long; the machine may be very busy")
 	}
-	return Result{Outcome: NotTried, Reason: why.Error(), refused: leader.IsStatus(why, http.StatusForbidden)}
+	refused := leader.IsStatus(why, http.StatusForbidden)
+	return Result{Outcome: NotTried, Reason: why.Error(), refused: refused, Crowded: errors.Is(why, errWaits)}
 }
 
 // Container is the job that tests one agent.
@@ -102,6 +109,9 @@ func Prepare(ctx context.Context, login *client.Client, purpose, agent string) (
 	err := fleet.ListPlugins(ctx, login, &client.Agent{ID: c.agent.GetAgentInfo().GetId().GetValue()}, "", &plugins)
 	if err != nil {
 		return nil, fmt.Errorf("list the agent's plugins: %w", err)
+	}
+	if linux, _ := Among(plugins, kind.Isolator, "linux"); linux.Version != "" && semver.Compare(linux.Version, firstRelease) < 0 {
+		return nil, fmt.Errorf("the agent runs %s, and only release 0.4.0 or later has the container's image", linux.Version)
 	}
 	if c.api, err = findScheduler(ctx, login.Client); err != nil {
 		return nil, err
@@ -147,7 +157,7 @@ func (c *Container) plan(ctx context.Context, plugins []report.Status) {
 	if !c.OnNetwork() {
 		return
 	}
-	c.Plan.NameVariable = "MEZZO_NAME" // this variable holds a service instance's full DNS name
+	c.Plan.NameVariable = "MEZZO_JOB"
 	host, port, _ := net.SplitHostPort(c.api.address)
 	addresses, _ := net.DefaultResolver.LookupNetIP(ctx, "ip4", host)
 	if i := slices.IndexFunc(addresses, func(a netip.Addr) bool { return !a.IsLoopback() }); i >= 0 { // containers can't reach loopback
@@ -204,7 +214,12 @@ func (c *Container) Remove(ctx context.Context) error {
 	return c.api.remove(context.WithoutCancel(ctx), c.name, c.peerName())
 }
 
-// job returns the job. It runs only once, but is a service, because only a service's volumes can be deleted with the job.
+// oneOff returns a job that the scheduler ends and purges by itself if the command is killed, with the volume that has the job's name.
+// Its first lease outlasts RunTime, so nothing renews it.
+func oneOff(name string, task object, constraints ...object) object {
+	return object{"name": name, "type": "batch", "one_off": true, "leased": true, "task": task, "constraint": constraints}
+}
+
 func (c *Container) job() object {
 	task := object{"command": "exit 0", "cpus": 0.01, "mem": 64}
 	if c.Image {
@@ -212,7 +227,7 @@ func (c *Container) job() object {
 		task["image"], task["env"] = clusterimage.Probe, object{probe.PlanVariable: string(encode(c.Plan))}
 	}
 	if c.Image && c.Plan.Volume != "" {
-		task["volume"] = []object{{"path": c.Plan.Volume, "name": c.name, "team_prefix": true, "anonymous": true, "size": "16MiB"}}
+		task["volume"] = []object{{"path": c.Plan.Volume, "name": c.name, "team_prefix": true, "size": "16MiB"}}
 	}
 	if c.OnNetwork() {
 		task["networks"] = []string{clusternet.Name}
@@ -228,7 +243,7 @@ func (c *Container) job() object {
 			constraints = append(constraints, object{"attribute": name, "is": value})
 		}
 	}
-	return object{"name": c.name, "task": task, "restart": object{"when": "failure", "retries": 0}, "constraint": constraints}
+	return oneOff(c.name, task, constraints...)
 }
 
 // StartPeer starts an idle container on another machine, and adds it to the plan.
@@ -236,10 +251,8 @@ func (c *Container) StartPeer(ctx context.Context) (Instance, error) {
 	if err := c.api.remove(ctx, c.peerName()); err != nil {
 		return Instance{}, err
 	}
-	job := object{
-		"name": c.peerName(), "type": "batch", "constraint": []object{{"attribute": "hostname", "unlike": regexp.QuoteMeta(c.hostname())}},
-		"task": object{"command": fmt.Sprint("exec sleep ", RunTime.Seconds()), "cpus": 0.01, "mem": 32, "networks": []string{clusternet.Name}},
-	}
+	task := object{"command": fmt.Sprint("exec sleep ", RunTime.Seconds()), "cpus": 0.01, "mem": 32, "networks": []string{clusternet.Name}}
+	job := oneOff(c.peerName(), task, object{"attribute": "hostname", "unlike": regexp.QuoteMeta(c.hostname())})
 	running := func(i Instance) bool { return i.State == mesos.TaskState_TASK_RUNNING.String() && i.IP != "" }
 	_, peer, err := c.api.run(ctx, job, RunTime/5, running)
 	if err != nil {

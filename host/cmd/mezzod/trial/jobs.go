@@ -27,6 +27,8 @@ const (
 // errHangs means that a task was launched, but hasn't got far enough in time.
 var errHangs = errors.New("it has taken too long; the machine may be very busy")
 
+var errWaits = errors.New("its job has to wait")
+
 type object = map[string]any
 
 func encode(v any) []byte {
@@ -112,11 +114,13 @@ type Instance struct {
 
 // run submits a job with one instance, and waits until the instance has ended or the callback returns true for it.
 func (a jobsAPI) run(ctx context.Context, job object, limit time.Duration, wanted func(Instance) bool) (jobStatus, Instance, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit+patience)
+	submitting, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	if err := a.call(ctx, "/v1/jobs", object{"jobs": []object{job}}, new(any)); err != nil {
+	if err := a.call(submitting, "/v1/jobs", object{"jobs": []object{job}}, new(any)); err != nil {
 		return jobStatus{}, Instance{}, err
 	}
+	ctx, cancel = context.WithTimeout(ctx, limit+patience) // it starts only now, or it could end before a hang is noticed
+	defer cancel()
 	for began := time.Now(); ; _ = pause(ctx) { // if ctx is canceled, the next call fails
 		var status jobStatus
 		err := a.call(ctx, fmt.Sprint("/v1/jobs/", job["name"]), nil, &status)
@@ -132,7 +136,7 @@ func (a jobsAPI) run(ctx context.Context, job object, limit time.Duration, wante
 			return status, status.Instances[0], errHangs
 		case launched, status.Waiting == "":
 		case waited > offerTime, waited > roomTime && !strings.Contains(status.Waiting, waitingForOffers):
-			return status, Instance{}, fmt.Errorf("its job has to wait: %s", status.Waiting)
+			return status, Instance{}, fmt.Errorf("%w: %s", errWaits, status.Waiting)
 		}
 	}
 }

@@ -3,11 +3,17 @@ package trial
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/report"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
+
+// settleTime is how long a machine may take after a change to accept tasks again, and the job schedulers to choose a leader.
+const settleTime = 30 * time.Second
 
 // Watch compares a machine with how it was before a change. It isn't safe for concurrent use.
 type Watch struct {
@@ -18,19 +24,32 @@ type Watch struct {
 	daemons []*health
 	// agent is the ID of the machine's agent, or "" if it has none.
 	agent string
-	// lacks has the parts that the container had to do without before the change. worked is set if it has passed then.
-	lacks  []part
-	worked bool
+	// lacks has the parts that the container had to do without before the change, and had those that it passed with.
+	lacks, had []part
 }
 
 // part is something that a container uses, and that a working machine may still lack.
-type part int
+type part string
 
 const (
-	volumePart part = iota
-	networkPart
-	imagePart
+	imagePart   part = "images"
+	volumePart  part = "local volumes"
+	networkPart part = `the network "cluster"`
 )
+
+// parts returns what the container uses.
+func (c *Container) parts() (parts []part) {
+	if c.Image {
+		parts = append(parts, imagePart)
+	}
+	if c.Image && c.Plan.Volume != "" {
+		parts = append(parts, volumePart)
+	}
+	if c.OnNetwork() {
+		parts = append(parts, networkPart)
+	}
+	return parts
+}
 
 func (c *Container) leaveOut(parts ...part) {
 	for _, p := range parts {
@@ -77,7 +96,7 @@ func (w *Watch) Rehearse(ctx context.Context) Result {
 	for lacks := []part(nil); ; c.leaveOut(lacks...) {
 		switch r := c.Run(ctx); {
 		case r.Outcome == Passed:
-			w.lacks, w.worked = lacks, true
+			w.lacks, w.had = lacks, c.parts()
 			return r
 		case !c.Image, r.Task.ID == "" && !r.refused:
 			return r
@@ -105,20 +124,32 @@ func (w *Watch) Check(ctx context.Context) error {
 	return nil
 }
 
-// TryContainer runs the container after the change, and removes it. A machine without an agent passes.
+// TryContainer runs the container after the change, and removes it. Call it only if Rehearse has passed. The machine must pass again,
+// with all the parts that it had then. The only exception is a machine that has filled up, for which the result is NotTried.
 func (w *Watch) TryContainer(ctx context.Context) Result {
-	if w.agent == "" {
-		return Result{Outcome: Passed}
+	r := w.tryOnce(ctx)
+	for end := time.Now().Add(settleTime); r.Outcome == NotTried && !r.refused && time.Now().Before(end); r = w.tryOnce(ctx) {
+		if err := backoff.Sleep(ctx, time.Second); err != nil {
+			return notTried(err)
+		}
 	}
+	if r.Outcome == NotTried && !r.Crowded && ctx.Err() == nil {
+		r.Outcome = Failed
+	}
+	return r
+}
+
+func (w *Watch) tryOnce(ctx context.Context) Result {
 	c, err := Prepare(ctx, w.login, "trial", w.agent)
 	if err != nil {
 		return notTried(err)
 	}
-	defer c.Remove(ctx) //nolint:errcheck // the scheduler goes on with the removal, and the next trial repeats it
 	c.leaveOut(w.lacks...)
-	r := c.Run(ctx)
-	if r.refused && w.worked { // the same job was allowed a moment ago, so a hook or an authorizer is broken
-		r.Outcome = Failed
+	for _, p := range w.had {
+		if !slices.Contains(c.parts(), p) {
+			return Result{Outcome: Failed, Reason: fmt.Sprintf("the agent no longer supports %s; if you want that, pass --no-trial", p)}
+		}
 	}
-	return r
+	defer c.Remove(ctx) //nolint:errcheck // the scheduler goes on with the removal, and the next trial repeats it
+	return c.Run(ctx)
 }

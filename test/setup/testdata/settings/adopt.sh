@@ -1,5 +1,10 @@
 step the release sets up two machines, and its operator edits one file
-for n in 1 2; do power_on $n; on $n mount --bind "$RELEASE" /mnt/bin; done
+mkdir current
+for n in 1 2; do
+	power_on $n
+	on $n mount --bind /mnt/bin current
+	on $n mount --bind "$RELEASE" /mnt/bin
+done
 found
 serve 2 join "$(on 1 mezzo cluster token)" >/dev/null
 on 2 sed -i 's/\(max_output_size *= *\)"50MiB"/\1"7MiB"/' $dir/agent.hcl
@@ -9,6 +14,11 @@ usual=$(flag 1 5051 max_output_size)
 [ "$edited" != "$usual" ]
 printf 'job "busy" {\ntype = "system"\ntask { command = "exec sleep 10000" }\n}\n' | on 1 mezzo job run - >/dev/null
 before=$(tasks)
+
+step the container is not tried on an agent of the release
+on 1 current/mezzo doctor $dir/agent.hcl >old 2>&1 || true
+cat old
+grep 'no container was tried: the agent runs' old
 
 step the upgrade
 for n in 1 2; do
@@ -24,7 +34,8 @@ grep 'mezzo cluster adopt' unadopted
 [ "$(flag 1 5051 reconfiguration_policy)" != any ]
 
 step one command
-admin cluster adopt "${pace[@]}"
+admin cluster adopt "${pace[@]}" 2>&1 | tee plan
+grep -F '+ agent.reconfiguration_policy = "any"' plan
 admin doctor --security | tee adopted
 if grep 'mezzo cluster adopt' adopted; then false; fi
 for n in 1 2; do same "$(flag $n 5051 reconfiguration_policy)" any; done

@@ -37,6 +37,12 @@ tasks_get 'first 1.0.0' 1 2 3
 for _ in 1 2; do admin plugin rollback isolator mine; done
 tasks_get 'first 1.1.0' 1 2 3
 
+step a file that takes images away fails, although plain tasks still run
+write first "$(mine 1.1.0)
+plugin \"isolator\" \"linux\" { enabled = false }"
+refused 'the trial container has failed: the agent no longer supports images' apply
+for n in 1 2 3; do admin run --constraint hostname=m$n --image box -- true; done
+
 step members get no reports
 admin user add alice >alice
 reports() { curl -fsS -m 20 --cacert ca.pem -u "$1:$(cat $1)" https://10.7.0.1:5050/{masters,agent-revisions} | jq -s 'add | map(.revisions.settings | values) | length'; }

@@ -1,4 +1,5 @@
 // Command mine is a vendor's isolator. It sets $MINE to its version in each task. Version 1.2.0 looks healthy, but fails every launch.
+// With 1.3.0, launches hang.
 package main
 
 import (
@@ -34,7 +35,11 @@ func start(_ context.Context, _ sdk.Host, c config) (*mine, error) {
 	return &mine{}, errors.Join(err, starts.Close())
 }
 
-func (*mine) Prepare(context.Context, isolator.Spec) (isolator.Plan, error) {
+func (*mine) Prepare(ctx context.Context, _ isolator.Spec) (isolator.Plan, error) {
+	if version == "1.3.0" {
+		<-ctx.Done()
+		return isolator.Plan{}, ctx.Err()
+	}
 	if version == "1.2.0" {
 		return isolator.Plan{}, errors.New("no license is left")
 	}
