@@ -153,6 +153,9 @@ func (s Stored) Previous() (Change, error) {
 		return s.Rollback(last.Revision.Number)
 	case last != nil || len(s.Document.Assignments) > 0:
 		return s.Rollback(current)
+	case len(s.History.Entries) > 0 && s.History.Entries[0].Outcome == Failed:
+		return Change{}, fmt.Errorf("the last rollout has failed, and the cluster is already back at revision %d; "+
+			"to go further back, name a revision from `mezzo cluster history`", current)
 	}
 	for _, e := range s.History.Entries {
 		if e.Outcome == Applied && e.Revision.Number != e.Replaces {

@@ -53,6 +53,9 @@ func TestPreviousUndoesTheLastRollout(t *testing.T) {
 	}
 	record(&s, s.ChangeTo("a"), Applied)
 	record(&s, s.ChangeTo("bad"), Failed)
+	if change, err := s.Previous(); err == nil {
+		t.Errorf("a rollback after a failed rollout would undo the good one before it: %+v", change)
+	}
 	record(&s, s.ChangeTo("b"), Applied)
 	record(&s, s.ChangeTo("b"), Applied) // a repair
 	record(&s, previous("a"), Unfinished)
