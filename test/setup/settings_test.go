@@ -70,3 +70,8 @@ func TestMachinesFollowTheClusterFile(t *testing.T) { //nolint:paralleltest // i
 func TestAdoptClusterOfTheRelease(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	runSettings(t, t.TempDir(), fmt.Sprintf("RELEASE=%q", recorded.Programs(t, recorded.Release)), "adopt.sh")
 }
+
+// A service leaves a machine whose attributes no longer match, but only once it can run elsewhere.
+func TestServiceMovesWhenAttributesChange(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runSettings(t, t.TempDir(), "", "moving.sh")
+}
