@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/policyset"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -30,7 +31,7 @@ func (a Authorizer) historyKey() document.Key {
 }
 
 func (a Authorizer) followingKey() document.Key {
-	return document.Key{Owner: string(a), Name: "history/releases"}
+	return document.Key{Owner: string(a), Name: replica.PolicyReleases}
 }
 
 func (a Authorizer) filesKey(p Push) document.Key {

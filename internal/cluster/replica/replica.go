@@ -30,6 +30,9 @@ var (
 	ClusterHistory = document.Key{Owner: document.Host, Name: "cluster-history"}
 )
 
+// PolicyReleases names an authorizer's document that says which of its shared policies are shipped files.
+const PolicyReleases = "history/releases"
+
 // ErrNoLeader means that a change can't reach the leading master now. It may succeed later.
 var ErrNoLeader = errors.New("no connection to the leading master")
 

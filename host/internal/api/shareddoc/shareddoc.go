@@ -73,7 +73,13 @@ func (a *API) authorize(r *http.Request, who auth.Principal, method, path string
 	return revision, endpoint.AccessError(err)
 }
 
-func pathOf(key document.Key) string { return replica.Path + "/" + key.String() }
+// pathOf returns the path that the policies decide about.
+func pathOf(key document.Key) string {
+	if key.Name == replica.PolicyReleases { // its author can make the authorizer remove any policy, and older rules don't know its path
+		key.Name = "policies"
+	}
+	return replica.Path + "/" + key.String()
+}
 
 func (a *API) serve(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	_, rest, _ := strings.Cut(r.URL.Path, replica.Path)
