@@ -25,6 +25,7 @@ func TestPoliciesSeeEveryChange(t *testing.T) {
 		"comment":   {"# hello\n" + before, nil},
 		"attribute": {strings.Replace(before, `"cad" }`, `"gpu" }`, 1), []string{"pool [] agent agent.attributes.pool = gpu"}},
 		"function":  {strings.Replace(before, `"cad" }`, `"${file("/key")}" }`, 1), []string{"pool [] agent agent.attributes.pool computed"}},
+		"template":  {strings.Replace(before, `"cad" }`, `"${"g"}pu" }`, 1), []string{"pool [] agent agent.attributes.pool = gpu"}},
 		"order":     {from + licensed + pool, []string{" []  order = "}},
 		"team":      {before + "team \"a\" {}\n", []string{" []  file.team.a = "}},
 		"local": {strings.Replace(before, "good", "evil", 1), []string{

@@ -1,6 +1,7 @@
 package shareddoc
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -107,35 +108,15 @@ func (o outline) orderOf(other outline) string {
 	return strings.Join(names, ", ")
 }
 
-// valueOf returns the string that an expression spells out, if any. It also reports whether the expression is more than plain values.
+// valueOf returns the string that an expression spells out, if any. It also reports whether the expression needs a function or a variable.
 func valueOf(expression string) (value string, computed bool) {
-	if expression == "" {
-		return "", false
-	}
-	expr, problems := hclsyntax.ParseExpression([]byte(expression+"\n"), "", hcl.InitialPos)
-	if problems.HasErrors() || !isPlain(expr) {
+	expr, problems := hclsyntax.ParseExpression([]byte(cmp.Or(expression, "null")+"\n"), "", hcl.InitialPos)
+	if problems.HasErrors() {
 		return "", true
 	}
-	if v, problems := expr.Value(nil); !problems.HasErrors() && v.Type() == cty.String && !v.IsNull() {
-		return v.AsString(), false
+	v, problems := expr.Value(nil)
+	if computed = problems.HasErrors() || !v.IsWhollyKnown(); computed || v.Type() != cty.String || v.IsNull() {
+		return "", computed
 	}
-	return "", false
-}
-
-func isPlain(expr hclsyntax.Expression) bool {
-	switch e := expr.(type) {
-	case *hclsyntax.LiteralValueExpr:
-		return true
-	case *hclsyntax.TemplateExpr:
-		return len(e.Parts) == 0 || e.IsStringLiteral()
-	case *hclsyntax.UnaryOpExpr:
-		return isPlain(e.Val)
-	case *hclsyntax.ObjectConsKeyExpr:
-		return hcl.ExprAsKeyword(e.Wrapped) != "" && !e.ForceNonLiteral || isPlain(e.Wrapped)
-	case *hclsyntax.TupleConsExpr:
-		return !slices.ContainsFunc(e.Exprs, func(item hclsyntax.Expression) bool { return !isPlain(item) })
-	case *hclsyntax.ObjectConsExpr:
-		return !slices.ContainsFunc(e.Items, func(i hclsyntax.ObjectConsItem) bool { return !isPlain(i.KeyExpr) || !isPlain(i.ValueExpr) })
-	}
-	return false
+	return v.AsString(), false
 }
