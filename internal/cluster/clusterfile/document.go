@@ -17,7 +17,7 @@ type Document struct {
 	Assignments []Assignment `json:"assignments,omitempty"`
 	// Proposal is a revision that all daemons check, without using it.
 	Proposal *Proposal `json:"proposal,omitempty"`
-	// Lease is set while a command drives a rollout. Daemons ignore it.
+	// Lease is set while a command drives a rollout.
 	Lease *Lease `json:"lease,omitempty"`
 }
 

@@ -37,7 +37,7 @@ func decide(s clusterfile.State, want clusterfile.Assignment, sinceFailure time.
 	switch {
 	case confirmed && running:
 		return keep
-	case confirmed && s.Kept == want.Revision && s.Trying == nil && s.Failure == nil:
+	case confirmed && s == clusterfile.State{Kept: want.Revision}:
 		return stay
 	case confirmed && s.Kept == want.Revision:
 		return settle
@@ -61,11 +61,8 @@ func hasFailed(s clusterfile.State, a clusterfile.Attempt) bool {
 }
 
 func retryPause(failures int) time.Duration {
-	pause := firstPause
-	for n := 1; n < failures && pause < lastPause; n++ {
-		pause *= 2
-	}
-	return min(pause, lastPause)
+	const enoughDoublings = 8
+	return min(firstPause/2<<min(failures, enoughDoublings), lastPause)
 }
 
 // failed returns the state of a daemon that has given up an attempt.

@@ -97,7 +97,10 @@ func Run(ctx context.Context, path string, log *slog.Logger, run func(context.Co
 	}()
 	if errors.Is(f.follow(running), ErrRestart) {
 		f.stopDaemon(running, stop, ended)
-		return unlessStopped(ctx)
+		if ctx.Err() != nil { // somebody has meanwhile asked the daemon to stop
+			return nil //nolint:nilerr // that is no failure
+		}
+		return ErrRestart
 	}
 	if err = <-ended; err == nil || ctx.Err() != nil || f.state.Trying == nil {
 		return err
@@ -106,16 +109,6 @@ func Run(ctx context.Context, path string, log *slog.Logger, run func(context.Co
 		return errors.Join(err, saveErr)
 	}
 	return ErrRestart
-}
-
-// unlessStopped returns ErrRestart, unless somebody has meanwhile asked the daemon to stop.
-func unlessStopped(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return nil
-	default:
-		return ErrRestart
-	}
 }
 
 // begin decides which revision this process starts with. It records the start first, since the process may not survive it.
@@ -135,7 +128,7 @@ func (f *Follower) begin() (err error) {
 		}
 	}
 	f.loaded, f.defaultsChanged = f.state.Running(), f.member.WatchDefaults()
-	f.report.Store(&replica.SettingsReport{Machine: f.member.Machine, Host: f.member.Host, Revision: f.state.Kept.Number})
+	f.reportChanging()
 	f.lack.Store(new(unheard))
 	return err
 }

@@ -22,20 +22,20 @@ import (
 
 const machine = "10.0.0.1:5050"
 
-// revision returns a file in which a change of size takes a restart, and a change of endpoint a reload.
-func revision(number int, size, endpoint string) clusterfile.Revision {
+// revision returns a file in which a change of level takes a restart, and a change of endpoint a reload.
+func revision(number int, level, endpoint string) clusterfile.Revision {
 	return clusterfile.Revision{Number: number, Text: fmt.Sprintf(`machines "all" {
-  agent { max_output_size = %q }
+  log { level = %q }
   plugin "logger" "otlp" {
     config { endpoint = %q }
   }
-}`, size, endpoint)}
+}`, level, endpoint)}
 }
 
 var (
-	first     = revision(1, "1MiB", "a")
-	restarted = revision(2, "2MiB", "a")
-	reloaded  = revision(2, "1MiB", "b")
+	first     = revision(1, "info", "a")
+	restarted = revision(2, "debug", "a")
+	reloaded  = revision(2, "info", "b")
 )
 
 // rig is an agent under a supervisor, with real files. It has kept revision 1. Each fault affects only revision 2.
@@ -53,14 +53,19 @@ type rig struct {
 
 func withRig(t *testing.T, test func(*rig)) {
 	t.Helper()
+	withRigFor(t, "agent", test)
+}
+
+func withRigFor(t *testing.T, daemon string, test func(*rig)) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		r := &rig{t: t}
-		r.must(os.WriteFile(filepath.Join(dir, "agent.hcl"), []byte("follow_cluster = true\n"), 0o600))
+		r.must(os.WriteFile(filepath.Join(dir, daemon+".hcl"), []byte("follow_cluster = true\n"), 0o600))
 		r.must(os.WriteFile(filepath.Join(dir, clusterfile.RecordFile), []byte(`{"address":"10.0.0.1","port":5050,"traits":{}}`), 0o600))
-		r.must(os.Mkdir(filepath.Join(dir, "agent"), 0o700))
+		r.must(os.Mkdir(filepath.Join(dir, daemon), 0o700))
 		var err error
-		r.member, err = clusterfile.MemberOf(filepath.Join(dir, "agent.hcl"))
+		r.member, err = clusterfile.MemberOf(filepath.Join(dir, daemon+".hcl"))
 		r.must(err)
 		r.must(write(r.member.StateFile(), clusterfile.State{Kept: first}))
 		r.documents, _ = replica.Open("")
@@ -137,7 +142,12 @@ func (r *rig) daemon(ctx context.Context, f *Follower) error {
 	f.Follow(ctx, Daemon{
 		Log: slog.New(slog.DiscardHandler), Documents: r.documents,
 		Contact: func(context.Context) error { return r.do("contact", state.Running()) },
-		Prepare: func(_ context.Context, to clusterfile.Revision) error { return r.do("download", to) },
+		Prepare: func(ctx context.Context, to clusterfile.Revision) error {
+			if r.do("slow download", to) != nil {
+				<-ctx.Done()
+			}
+			return r.do("download", to)
+		},
 		Reload: func(_ context.Context, to clusterfile.Revision, _ []replica.SettingChange) error {
 			return r.do("reload", to)
 		},
@@ -177,7 +187,7 @@ func (r *rig) expectFailure(f *Follower, reason string) {
 
 func TestConfirmedTrialIsKept(t *testing.T) {
 	t.Parallel()
-	for to, want := range map[clusterfile.Revision][]string{restarted: {"start 2"}, reloaded: {"reload 2"}, revision(2, "1MiB", "a"): nil} {
+	for to, want := range map[clusterfile.Revision][]string{restarted: {"start 2"}, reloaded: {"reload 2"}, revision(2, "info", "a"): nil} {
 		withRig(t, func(r *rig) {
 			r.trial(to)
 			if f := r.expect(time.Second, want...); f.Report().Revision != 2 || f.Report().Trial != "a" || f.Lack() != "" {
@@ -271,5 +281,30 @@ func TestProposalIsCheckedOnce(t *testing.T) {
 		if c := r.expect(time.Minute, "check 2").Report().Check; c == nil || c.Proposal != "p" || c.Effect != replica.ReloadPlugins {
 			r.t.Errorf("the answer is %+v", c)
 		}
+	})
+}
+
+func TestDaemonSaysThatItMayRestart(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string][]string{"slow download": nil, "hang": {"start 2"}, "contact": {"start 2"}} {
+		withRig(t, func(r *rig) {
+			r.setFault(fault)
+			r.share(clusterfile.Document{Current: restarted})
+			if got := r.expect(time.Second, want...).Report(); !got.Changing {
+				r.t.Errorf("%s: the report is %+v", fault, got)
+			}
+			r.share(clusterfile.Document{Current: first})
+			time.Sleep(time.Hour) // a daemon that hangs can't be stopped before it has gone back
+		})
+	}
+}
+
+func TestMasterDoesntRetryDuringACommand(t *testing.T) {
+	t.Parallel()
+	withRigFor(t, "master", func(r *rig) {
+		r.setFault("start")
+		r.share(clusterfile.Document{Current: restarted, Lease: &clusterfile.Lease{Until: time.Now().Add(time.Minute)}})
+		r.expect(59*time.Second, "start 2", "start 1")
+		r.expect(5*time.Second, "start 2", "start 1")
 	})
 }

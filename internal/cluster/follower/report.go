@@ -20,14 +20,20 @@ func (f *Follower) Report() *replica.SettingsReport {
 	return f.report.Load()
 }
 
+// reportChanging tells a rollout that the daemon may restart, so that it doesn't restart another master at the same time.
+func (f *Follower) reportChanging() {
+	f.report.Store(&replica.SettingsReport{Machine: f.member.Machine, Host: f.member.Host, Revision: f.state.Kept.Number, Changing: true})
+}
+
 // reportOf describes a daemon that has started with the state's running revision.
 func reportOf(m *clusterfile.Member, s clusterfile.State) replica.SettingsReport {
-	r := replica.SettingsReport{Machine: m.Machine, Host: m.Host, Revision: s.Kept.Number, Failure: s.Failure}
-	r.Unadopted = s.Kept.Number == 0 && m.HasLongFile()
-	if s.Trying != nil {
-		r.Failure = nil
-	}
-	if s.Trying != nil && s.Trying.Trial.ID != "" {
+	r := replica.SettingsReport{Machine: m.Machine, Host: m.Host, Revision: s.Kept.Number, Unadopted: s.Kept.Number == 0 && m.HasLongFile()}
+	switch {
+	case s.Trying == nil:
+		r.Failure = s.Failure
+	case s.Trying.Trial.ID == "":
+		r.Changing = true
+	default:
 		r.Revision, r.Trial = s.Trying.Revision.Number, s.Trying.Trial.ID
 	}
 	return r

@@ -93,8 +93,11 @@ func (f *Follower) listen(ctx context.Context, d *Daemon) {
 	if document, f.obstacle = f.document.Get(); f.obstacle != nil {
 		return
 	}
-	want := document.AssignmentOf(f.member.Machine)
-	switch decide(f.state, want, time.Since(f.lastFailure)) {
+	want, sinceFailure := document.AssignmentOf(f.member.Machine), time.Since(f.lastFailure)
+	if lease := document.Lease; lease != nil && time.Now().Before(lease.Until) && f.member.Daemon != clusterfile.Agent {
+		sinceFailure = 0 // a command may be restarting another member of the quorum, so a retry has to wait
+	}
+	switch decide(f.state, want, sinceFailure) {
 	case stay:
 		f.shortenFiles(document)
 	case try:
@@ -123,6 +126,7 @@ func (f *Follower) limit(ctx context.Context) (context.Context, context.CancelFu
 // try begins an attempt. The daemon goes on working during downloads, and refuses a revision that it can't prepare.
 func (f *Follower) try(ctx context.Context, d *Daemon, a clusterfile.Attempt) {
 	f.log.Info("trying a revision of the cluster's file", "revision", a.Revision.Number, "trial", a.Trial.ID)
+	f.reportChanging()
 	a.Started = f.compare(a.Revision).Effect != replica.RestartDaemon
 	next := f.state
 	next.Trying = &a

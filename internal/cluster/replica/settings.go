@@ -12,6 +12,8 @@ type SettingsReport struct {
 	Revision int `json:"revision"`
 	// Trial is the ID of the trial in which the daemon runs Revision, or "" if it has kept the revision.
 	Trial string `json:"trial,omitempty"`
+	// Changing is set while the daemon starts, or is on its way to another revision than Revision. It may restart at any moment.
+	Changing bool `json:"changing,omitempty"`
 	// Failure says why the daemon doesn't run the revision that it should.
 	Failure *SettingsFailure `json:"failure,omitempty"`
 	// Check is the daemon's answer to the latest proposal.

@@ -68,8 +68,14 @@ func (d *Driver) endTrials(ctx context.Context, doc *clusterfile.Document) error
 	if err := d.edit(ctx, "take back a trial of the cluster's file", func(s *Stored) { unassign(&s.Document, ids) }); err != nil {
 		return err
 	}
-	_, err := d.awaitAll(ctx, 0, restartTime, hasNoTrial)
+	_, err := d.awaitAll(ctx, 0, restartTime, isSettled)
 	return err
 }
 
-func hasNoTrial(r *replica.SettingsReport) error { return runs(r.Revision, "")(r) }
+// isSettled checks that a daemon isn't in a trial, and isn't about to restart.
+func isSettled(r *replica.SettingsReport) error {
+	if r.Changing || r.Trial != "" {
+		return errors.New("is still changing its settings")
+	}
+	return nil
+}

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -52,7 +53,7 @@ const (
 // begin adds an entry. If it continues an unfinished rollout, it replaces that one's entry.
 func (h *History) begin(e Entry) {
 	if len(h.Entries) > 0 && h.Entries[0].Outcome == Unfinished && h.Entries[0].Revision == e.Revision {
-		h.Entries = h.Entries[1:]
+		e.Message, h.Entries = cmp.Or(e.Message, h.Entries[0].Message), h.Entries[1:]
 	}
 	h.Entries = slices.Insert(h.Entries[:min(len(h.Entries), MaxEntries-1)], 0, e)
 	h.Highest = max(h.Highest, e.Revision.Number)

@@ -16,8 +16,6 @@ type Machine struct {
 	// Daemons are those that answered. Their Settings aren't nil.
 	Daemons []fleet.DaemonStatus
 
-	// problems are those that its master and its job scheduler had.
-	problems []string
 	// sharesHost is set if another machine has the same host name.
 	sharesHost bool
 }
@@ -48,14 +46,13 @@ func (m *Machine) leads() bool {
 	return master != nil && master.Leader
 }
 
-func namesOf(machines []*Machine) (names []string) {
+func listOf(machines []*Machine) string {
+	var names []string
 	for _, m := range machines {
 		names = append(names, m.String())
 	}
-	return names
+	return cli.SomeOf(names)
 }
-
-func listOf(machines []*Machine) string { return cli.SomeOf(namesOf(machines)) }
 
 func idsOf(machines []*Machine) (ids []string) {
 	for _, m := range machines {

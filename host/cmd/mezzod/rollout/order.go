@@ -64,22 +64,34 @@ func without(machines, others []*Machine) []*Machine {
 func (d *Driver) nextVoter(ctx context.Context, voters []*Machine) (next *Machine, _ error) {
 	_, err := d.await(ctx, d.pace.Timeout, func(s *survey) error {
 		next = voters[max(0, slices.IndexFunc(voters, func(m *Machine) bool { return !cmp.Or(s.machines[m.ID], m).leads() }))]
-		for _, down := range s.down {
-			if down.Kind != fleet.AgentKind {
-				return fmt.Errorf("the %s %s is down", down.Kind, down.Name)
-			}
-		}
-		own := s.problemsOf(next)
-		for daemon, problems := range s.problems {
-			// A problem that the machine has, too, doesn't count. Otherwise, no change could fix a problem of all masters.
-			if problem := firstNew(problems, own); problem != "" {
-				return fmt.Errorf("the %s %s has a problem: %s", daemon.Kind, daemon.Name, problem)
-			}
-		}
-		return nil
+		return s.checkQuorum(next)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("a master's machine only changes while the others are healthy, but %w", err)
 	}
 	return next, nil
+}
+
+// checkQuorum returns an error unless all masters and job schedulers work, so that those of one machine can restart.
+func (s *survey) checkQuorum(next *Machine) error {
+	for _, down := range s.down {
+		if down.Kind != fleet.AgentKind {
+			return fmt.Errorf("the %s %s is down", down.Kind, down.Name)
+		}
+	}
+	own := s.problemsOf(next)
+	for daemon, problems := range s.problems {
+		// A problem that the machine has, too, doesn't count. Otherwise, no change could fix a problem of all masters.
+		if problem := firstNew(problems, own); problem != "" {
+			return fmt.Errorf("the %s %s has a problem: %s", daemon.Kind, daemon.Name, problem)
+		}
+	}
+	for _, m := range s.machines {
+		for _, d := range m.Daemons {
+			if err := isSettled(d.Settings); err != nil && d.Kind != fleet.AgentKind {
+				return fmt.Errorf("the %s %s %w", d.Kind, d.Name, err)
+			}
+		}
+	}
+	return nil
 }

@@ -27,6 +27,7 @@ type Plan struct {
 	target   clusterfile.Revision
 	rollback bool
 	before   Stored
+	survey   *survey
 	machines []*Machine
 }
 
@@ -70,7 +71,7 @@ func (d *Driver) Plan(ctx context.Context, choose func(Stored) (Change, error)) 
 	}
 	p := &Plan{
 		Revision: change.Revision.Number, Down: append([]Daemon{}, s.down...), Apart: append([]Daemon{}, s.apart...),
-		target: change.Revision, rollback: change.rollback, before: stored, machines: s.sorted(),
+		target: change.Revision, rollback: change.rollback, before: stored, survey: s, machines: s.sorted(),
 	}
 	if len(p.machines) == 0 {
 		return nil, errors.New("no machine follows the cluster's file; that takes machines from `mezzo cluster init` and `join`, " +
@@ -106,6 +107,9 @@ func (p *Plan) readAnswers() error {
 	for _, m := range p.machines {
 		answers := []Answer{}
 		for _, daemon := range m.Daemons {
+			if first := m.Daemon(daemon.Kind); first.AgentID != daemon.AgentID { // one could answer for the other, and hide its failure
+				return fmt.Errorf("the agents %s and %s both say that they're on %s; stop the wrong one", first.AgentID, daemon.AgentID, m)
+			}
 			check := daemon.Settings.Check
 			a := Answer{daemon.Kind, check.Effect, check.Changes, check.Overridden}
 			if check.Problem != "" {
@@ -174,16 +178,7 @@ func (p *Plan) IsFirst() bool { return p.before.Document.Current.Number == 0 && 
 func (p *Plan) Pending() bool {
 	d := p.before.Document
 	return d.Current != p.target || len(d.Assignments) > 0 || p.before.unfinished() != nil || slices.ContainsFunc(p.Kinds, (*Kind).changes) ||
-		slices.ContainsFunc(p.machines, func(m *Machine) bool { return !m.hasKept(p.Revision) })
-}
-
-func (m *Machine) hasKept(revision int) bool {
-	for _, daemon := range m.Daemons {
-		if runs(revision, "")(daemon.Settings) != nil {
-			return false
-		}
-	}
-	return true
+		p.survey.checkReports(p.machines, runs(p.Revision, "")) != nil
 }
 
 // Show prints the difference for each kind of machine, and names the daemons that are left out.

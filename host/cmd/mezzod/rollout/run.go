@@ -43,12 +43,12 @@ func (d *Driver) Run(ctx context.Context, p *Plan, message string) error {
 		return fmt.Errorf("nothing changed: %w", err)
 	}
 	entry := Entry{Revision: p.target, Replaces: p.before.Document.Current.Number, By: d.lease.By, At: time.Now(), Outcome: Unfinished}
-	entry.Rollback = p.rollback
-	if last := p.before.unfinished(); last != nil && last.Revision == p.target {
-		message = cmp.Or(message, last.Message)
-	}
-	entry.Message = message
-	if err := d.edit(ctx, r.note("roll out"), func(s *Stored) { s.History.begin(entry) }); err != nil {
+	entry.Rollback, entry.Message = p.rollback, message
+	err = d.edit(ctx, r.note("roll out"), func(s *Stored) {
+		s.Document.Proposal = nil // otherwise, each daemon would check it again after its restart
+		s.History.begin(entry)
+	})
+	if err != nil {
 		return err
 	}
 	switch err := r.forward(ctx, canaries); {
@@ -137,7 +137,7 @@ func (r *run) test(ctx context.Context, batch []*Machine, trial *clusterfile.Tri
 		return err
 	}
 	_, err = r.await(ctx, r.pace.Timeout, func(s *survey) error {
-		return cmp.Or(s.checkReports(batch, inTrial), s.checkProblems(batch)) // a daemon may have gone back meanwhile
+		return cmp.Or(s.checkReports(batch, inTrial), s.checkProblems(batch, r.survey)) // a daemon may have gone back meanwhile
 	})
 	return err
 }
@@ -155,7 +155,7 @@ func onEach(machines []*Machine, work func(*Machine) error) error {
 // finish makes the revision the current one, and waits for the machines that needed no trial.
 func (r *run) finish(ctx context.Context) error {
 	err := r.edit(ctx, r.note("finish"), func(s *Stored) {
-		s.Document.Current, s.Document.Assignments, s.Document.Proposal = r.target, nil, nil
+		s.Document.Current, s.Document.Assignments = r.target, nil
 		s.History.Entries[0].Outcome = Applied
 	})
 	if err != nil {

@@ -40,7 +40,7 @@ func takeSurvey(ctx context.Context, c *client.Client) (*survey, error) {
 		withHost[m.Host]++
 	}
 	for _, m := range s.machines {
-		m.problems, m.sharesHost = s.problemsOf(m), withHost[m.Host] > 1
+		m.sharesHost = withHost[m.Host] > 1
 	}
 	return s, nil
 }
@@ -128,9 +128,9 @@ func (s *survey) problemsOf(m *Machine) (problems []string) {
 }
 
 // checkProblems returns an error if a machine has a problem that it didn't have before.
-func (s *survey) checkProblems(machines []*Machine) error {
+func (s *survey) checkProblems(machines []*Machine, before *survey) error {
 	for _, m := range machines {
-		if problem := firstNew(s.problemsOf(m), m.problems); problem != "" {
+		if problem := firstNew(s.problemsOf(m), before.problemsOf(m)); problem != "" {
 			return fmt.Errorf("on %s: %s", m, problem)
 		}
 	}

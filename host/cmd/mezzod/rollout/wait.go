@@ -100,12 +100,14 @@ func runs(revision int, trial string) reportCheck {
 	return func(r *replica.SettingsReport) error {
 		failed := r.Failure != nil && r.Failure.Revision == revision && r.Failure.Trial == trial
 		switch {
-		case r.Revision == revision && r.Trial == trial:
-			return nil
 		case failed && trial != "":
 			return finalError{fmt.Errorf("can't run revision %d: %s", revision, r.Failure.Reason)}
-		case failed: // the daemon tries a confirmed revision again
+		case failed: // the daemon tries a confirmed revision again. After a restore, it may run another text with the same number
 			return fmt.Errorf("can't run revision %d: %s", revision, r.Failure.Reason)
+		case r.Changing:
+			return errors.New("is still starting, or changing its settings")
+		case r.Revision == revision && r.Trial == trial:
+			return nil
 		case r.Trial != "":
 			return fmt.Errorf("is still trying revision %d", r.Revision)
 		}
