@@ -88,7 +88,7 @@ func (c *Config) serve(ctx context.Context, options store.Options, shared *docum
 		group.Go(func() error { return s.Lead(running, t.lead) })
 		group.Go(func() error { return masters.watch(running, t) })
 		group.Go(func() error { return c.followDocuments(running, t, file) })
-		group.Go(func() error { return file.run(running, t) })
+		file.follow(t)
 		group.Go(func() error { return t.server.Uploads.Run(running) })
 		group.Go(func() error { return t.server.Uploads.Repair(running, &repairs) })
 	}

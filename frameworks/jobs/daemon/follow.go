@@ -43,9 +43,9 @@ func (f fileFollower) addTo(about func() group.About) func() group.About {
 	}
 }
 
-// run follows the cluster's file for a scheduler that has started, until ctx ends.
-func (f fileFollower) run(ctx context.Context, t *teams) error {
-	f.Follow(ctx, follower.Daemon{
+// follow makes a scheduler that has started follow the cluster's file.
+func (f fileFollower) follow(t *teams) {
+	f.Follow(follower.Daemon{
 		Log: t.log, Documents: t.documents.replica,
 		Contact: func(context.Context) error {
 			if t.documents.fileCurrent.Load() {
@@ -62,7 +62,6 @@ func (f fileFollower) run(ctx context.Context, t *teams) error {
 		},
 		HandOver: func(ctx context.Context) { handOver(ctx, t.server.Store) },
 	})
-	return nil
 }
 
 // handOver asks another scheduler to take over if this one leads, and waits until one has.

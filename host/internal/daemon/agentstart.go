@@ -316,7 +316,7 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	}()
 	a.fitness().Watch(ctx, a.Post)
 	subscriber := a.subscribe(ctx)
-	a.follow(ctx, subscriber)
+	a.follow(subscriber)
 	go a.reportRevisions(ctx, subscriber)
 	go a.client.Run(ctx)
 	go a.inventory.WatchDisk(ctx, a.dropCache)

@@ -16,15 +16,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 )
 
-// follow makes a master that has started follow the cluster's file, until ctx ends.
-func (m *masterDaemon) follow(ctx context.Context) {
+// follow makes a master that has started follow the cluster's file.
+func (m *masterDaemon) follow() {
 	d := m.following(m.plugins)
 	d.Contact, d.HandOver = m.store.DocumentsCheck(), m.store.HandOver
-	m.Follower.Follow(ctx, d)
+	m.Follower.Follow(d)
 }
 
-// follow makes an agent that has recovered follow the cluster's file, until ctx ends. Call it before the agent registers.
-func (a *agentDaemon) follow(ctx context.Context, s *link.Subscriber) {
+// follow makes an agent that has recovered follow the cluster's file. Call it before the agent registers.
+func (a *agentDaemon) follow(s *link.Subscriber) {
 	if a.Follower == nil {
 		return
 	}
@@ -37,7 +37,7 @@ func (a *agentDaemon) follow(ctx context.Context, s *link.Subscriber) {
 	}
 	d.Hold = func(reason string) { a.loop.Post(agent.HoldChanged{Reason: reason}) }
 	d.Hold(a.Follower.Lack())
-	go a.Follower.Follow(ctx, d)
+	a.Follower.Follow(d)
 }
 
 // following returns the effects that masters and agents have in common.

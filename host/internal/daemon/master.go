@@ -195,7 +195,7 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 	go m.watchAuthorizer(watching)
 	go m.ui.Run(watching)
 	go m.runEnrollment(watching)
-	go m.follow(watching)
+	m.follow()
 	m.Log.Info("master started", "http", m.listener.Addr().String(), "version", version.Mezzo(), "server", m.store.ServerID())
 	for {
 		select {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
-	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
 // RestartCode is the exit code of a daemon that asks to be started again at once. The systemd units have it, too.
@@ -52,7 +51,6 @@ type Daemon struct {
 type Follower struct {
 	member *clusterfile.Member
 	daemon atomic.Pointer[Daemon] // nil until it has started
-	wake   chan struct{}
 	report atomic.Pointer[replica.SettingsReport]
 	lack   atomic.Pointer[string]
 	trying atomic.Bool
@@ -84,7 +82,7 @@ func Run(ctx context.Context, path string, log *slog.Logger, run func(context.Co
 	if member == nil {
 		return run(ctx, nil)
 	}
-	f := &Follower{member: member, log: log, wake: make(chan struct{}, 1), obstacle: errors.New("it hasn't finished starting")}
+	f := &Follower{member: member, log: log, obstacle: errors.New("it hasn't finished starting")}
 	if err := f.begin(); err != nil {
 		return err
 	}
@@ -151,19 +149,11 @@ func (f *Follower) stopDaemon(ctx context.Context, stop func(), ended <-chan err
 	}
 }
 
-// Follow says that the daemon has started. It returns when ctx ends.
-func (f *Follower) Follow(ctx context.Context, d Daemon) {
-	if f == nil {
-		return
+// Follow says that the daemon has started.
+func (f *Follower) Follow(d Daemon) {
+	if f != nil {
+		f.daemon.Store(&d)
 	}
-	f.daemon.Store(&d)
-	_ = d.Documents.Watch(ctx, func(key document.Key) bool { return key == replica.ClusterFile }, func(document.Update) error {
-		select {
-		case f.wake <- struct{}{}:
-		default: // a wakeup is already pending
-		}
-		return nil
-	}) // it fails only when ctx ends
 }
 
 // Trying reports whether the daemon runs a revision that it may have to go back from.

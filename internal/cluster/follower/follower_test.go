@@ -139,7 +139,7 @@ func (r *rig) daemon(ctx context.Context, f *Follower) error {
 		<-r.t.Context().Done()
 		return nil
 	}
-	f.Follow(ctx, Daemon{
+	f.Follow(Daemon{
 		Log: slog.New(slog.DiscardHandler), Documents: r.documents,
 		Contact: func(context.Context) error { return r.do("contact", state.Running()) },
 		Prepare: func(ctx context.Context, to clusterfile.Revision) error {
@@ -157,6 +157,7 @@ func (r *rig) daemon(ctx context.Context, f *Follower) error {
 			return c
 		},
 	})
+	<-ctx.Done()
 	return nil
 }
 

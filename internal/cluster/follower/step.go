@@ -8,11 +8,12 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
 const (
 	// Nothing signals that a daemon has reached the masters, so it polls: quickly until it has kept a revision, and then slowly.
-	quickPoll, slowPoll = 50 * time.Millisecond, time.Second
+	quickPoll, slowPoll = 50 * time.Millisecond, 500 * time.Millisecond
 	// contactGrace is how long an agent without contact assumes that it has its machine's revision. It covers a failover.
 	contactGrace = 10 * time.Second
 	// workTimeout limits a check, a download, or a reload outside of an attempt.
@@ -23,7 +24,7 @@ const (
 
 // follow returns ErrRestart, or ctx's error.
 func (f *Follower) follow(ctx context.Context) error {
-	for ctx.Err() == nil {
+	for {
 		if err := f.step(ctx); err != nil {
 			return err
 		}
@@ -31,13 +32,10 @@ func (f *Follower) follow(ctx context.Context) error {
 		if f.obstacle != nil || f.state.Trying != nil {
 			pause = quickPoll
 		}
-		select {
-		case <-f.wake:
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if err := backoff.Sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
-	return ctx.Err()
 }
 
 // step does what is due. It returns nil or ErrRestart.
