@@ -71,6 +71,7 @@ func (c *checker) checkBlock(ctx context.Context, b *hclsyntax.Block, r *rules) 
 		}
 	}
 	if b.Type == "plugin" {
+		c.checkBuiltIn(b)
 		r = c.pluginRules(ctx, b)
 	}
 	content, problems := b.Body.Content(r.schema())
@@ -82,6 +83,14 @@ func (c *checker) checkBlock(ctx context.Context, b *hclsyntax.Block, r *rules) 
 		if slices.ContainsFunc(content.Blocks, func(valid *hcl.Block) bool { return valid.Body == inner.Body }) {
 			c.checkBlock(ctx, inner, r.blocks[inner.Type])
 		}
+	}
+}
+
+// checkBuiltIn refuses to switch off a container runtime. Agents load it without a block, so that would have no effect.
+func (c *checker) checkBuiltIn(b *hclsyntax.Block) {
+	isRuntime := slices.Equal(b.Labels, []string{"isolator", "linux"}) || slices.Equal(b.Labels, []string{"isolator", "windows"})
+	if enabled := b.Body.Attributes["enabled"]; isRuntime && enabled != nil {
+		c.fail(enabled.NameRange, "Built-in plugin", "The agent's setting launcher decides whether it runs, so enabled has no effect.")
 	}
 }
 

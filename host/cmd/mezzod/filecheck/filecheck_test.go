@@ -28,6 +28,7 @@ func TestMistakes(t *testing.T) {
 		{body: "agent {\n images { colour = 1 }\n}", want: "c.hcl:3:"},
 		{body: "master {\n authentication \"magic\" {}\n}", want: "Unknown scheme"},
 		{body: "master {\n plugin \"hook\" {}\n}", want: "Missing name"},
+		{body: `plugin "isolator" "linux" { enabled = false }`, want: "Built-in plugin"},
 		{body: `master { data_dir = env("DATA") }`, want: "each machine's own file"},
 		{body: `scheduler { listen = "10.0.0.1:1" }`, want: "each machine's own file"},
 		{body: `agent { join_token = "hunter2" }`, want: "Secret"},

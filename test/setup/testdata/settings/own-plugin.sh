@@ -37,11 +37,12 @@ tasks_get 'first 1.0.0' 1 2 3
 for _ in 1 2; do admin plugin rollback isolator mine; done
 tasks_get 'first 1.1.0' 1 2 3
 
-step a file that takes images away fails, although plain tasks still run
+step a file that takes volumes away fails, although other containers still run
 write first "$(mine 1.1.0)
-plugin \"isolator\" \"linux\" { enabled = false }"
-refused 'the trial container has failed: the agent no longer supports images' apply
-for n in 1 2 3; do admin run --constraint hostname=m$n --image box -- true; done
+plugin \"volume\" \"local\" { enabled = false }"
+refused 'the trial container has failed: the agent no longer supports local volumes' apply
+admin cluster export >exported
+same "$(grep -c enabled exported || true)" 0
 
 step members get no reports
 admin user add alice >alice
