@@ -146,7 +146,8 @@ func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) 
 	}
 	// On loopback, insecure is only for reaching the masters. A request for another host may be from a web page.
 	exposed := c.Insecure && !remoteauth.IsLoopback(c.Listen)
-	server := &apiserver.Server{Store: s, Insecure: exposed, Gate: apiserver.NewGate(listener.Requests(maxConnections)), Peers: &http.Transport{
+	gate := apiserver.NewGate(listener.Requests(maxConnections))
+	server := &apiserver.Server{Store: s, Insecure: exposed, Gate: gate, Peers: &http.Transport{
 		TLSClientConfig: trust, DialContext: dial,
 		TLSHandshakeTimeout: 3 * time.Second, ResponseHeaderTimeout: time.Minute, IdleConnTimeout: 20 * time.Second,
 	}}

@@ -92,7 +92,8 @@ func (s *Spec) Normalize() error {
 }
 
 func (s *Spec) normalize(p *problems) {
-	p.require(len(s.Name) <= 128 && jobName().MatchString(s.Name), `a name has up to 128 lowercase letters, digits and dashes, such as "web" or "shop/db-1"`)
+	p.require(len(s.Name) <= 128 && jobName().MatchString(s.Name),
+		`a name has up to 128 lowercase letters, digits and dashes, such as "web" or "shop/db-1"`)
 	p.choice("type", (*string)(&s.Type), string(Service), string(Batch), string(System))
 	s.normalizeAutoscale(p)
 	s.Count, s.Update, s.Restart = cmp.Or(s.Count, new(1)), cmp.Or(s.Update, &Update{}), cmp.Or(s.Restart, &Restart{})

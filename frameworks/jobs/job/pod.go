@@ -100,7 +100,8 @@ func (t *Task) normalizeContainers(p *problems) {
 	left, names, ports := *t, map[string]bool{}, map[string]bool{}
 	for n := range t.Containers {
 		c, own := &t.Containers[n], problems{}
-		own.require(containerName().MatchString(c.Name) && !names[c.Name], "it needs a name of its own, with up to 63 lowercase letters, digits and dashes")
+		own.require(containerName().MatchString(c.Name) && !names[c.Name],
+			"it needs a name of its own, with up to 63 lowercase letters, digits and dashes")
 		own.require(c.ShareCgroups == t.Containers[0].ShareCgroups, "all containers must share their cgroups, or none")
 		for _, name := range c.Ports {
 			own.require(name != "" && t.PortIndex(name) >= 0 && !ports[name], "port %.40q must be one of the pod's that no other container has", name)

@@ -20,8 +20,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
-const clusterApplyHelp = `Gives the settings and plugins in FILE to all machines from 'mezzo cluster init' and 'join'. With -, it reads standard input.
-Each daemon checks the file first. The command shows the difference for each kind of machine, and asks.
+const clusterApplyHelp = `Gives the settings and plugins in FILE to all machines from 'mezzo cluster init' and 'join'.
+With -, it reads standard input. Each daemon checks the file first. The command shows the difference for each kind of machine, and asks.
 
 It changes one machine of each kind, then batches, and then the masters' machines one at a time, the leader last. Tasks keep running.
 A machine passes if its daemons stay healthy, and if it runs the trial container, as it did before. If a machine fails, the command
@@ -87,8 +87,9 @@ func checkClusterFile(cmd *cobra.Command, name string, source []byte) (*clusterf
 func newClusterAdopt(o *cli.Options) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "adopt", Short: "Make a cluster from an earlier release follow the release's defaults", Args: cli.Args(cobra.NoArgs),
-		Long: `Moves a cluster that 'mezzo cluster init' of an earlier release has set up to this release's defaults and shipped policies. From then
-on, each release brings its own. What you have edited in a machine's files stays as that machine's own, and edited policies stay, too.
+		Long: `Moves a cluster that 'mezzo cluster init' of an earlier release has set up to this release's defaults and shipped policies.
+From then on, each release brings its own. What you have edited in a machine's files stays as that machine's own,
+and edited policies stay, too.
 
 Upgrade all machines first. The command shows what will change, asks, and changes the machines like 'mezzo cluster apply'.`,
 		Example: "  mezzo cluster adopt --dry-run\n  mezzo cluster adopt",

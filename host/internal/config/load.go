@@ -153,7 +153,8 @@ func (r *reader) evaluate() {
 	}
 	s := r.settings
 	overrideAll(&r.body)
-	scope, _, diags := hclfile.Evaluate(&r.body, r.inputs, hclfile.Options{Functions: hclfile.Functions(filepath.Dir(s.Files[0])), Flag: "--var"})
+	options := hclfile.Options{Functions: hclfile.Functions(filepath.Dir(s.Files[0])), Flag: "--var"}
+	scope, _, diags := hclfile.Evaluate(&r.body, r.inputs, options)
 	if r.diags = append(r.diags, diags...); diags.HasErrors() {
 		return
 	}

@@ -72,7 +72,8 @@ func TestShortFormKeepsOnlyEdits(t *testing.T) {
 		"deleted plugin of 0.2.0": {"0.2.0", []string{volume02, ""}, []string{`"local" { enabled = false }`}, []string{"disk"}},
 		"protection added by hand": {"0.2.0", []string{"enrolled = true", "enrolled = true\nprivate_files = true"},
 			[]string{"private_files = true"}, []string{"null", "enabled"}},
-		"block on one line": {"0.3.0", []string{`plugin "isolator" "disk"`, "plugin \"isolator\" \"disk\" { timeout = \"1m\" }\nplugin \"isolator\" \"x\"",
+		"block on one line": {"0.3.0", []string{`plugin "isolator" "disk"`,
+			"plugin \"isolator\" \"disk\" { timeout = \"1m\" }\nplugin \"isolator\" \"x\"",
 			`plugin "isolator" "cgroups"`, "plugin \"isolator\" \"cgroups\" {}\nplugin \"isolator\" \"y\""},
 			[]string{`timeout = "1m" config { exempt_partial_groups = null`, `"cgroups" { config { limit_swap = null } }`}, nil},
 	} {
@@ -100,7 +101,8 @@ func TestShortenedMachineKeepsItsDefaults(t *testing.T) {
 	m, long := longMachine(t, "0.2.0")
 	dir := filepath.Dir(m.OwnFile)
 	before, err := m.Defaults()
-	for _, want := range []string{`"isolator" "disk"`, `user = "dynamic"`, "private_files", "[5050, 5051, 5052, 5053, 5054, 5055, 5056, 5057]"} {
+	for _, want := range []string{`"isolator" "disk"`, `user = "dynamic"`, "private_files",
+		"[5050, 5051, 5052, 5053, 5054, 5055, 5056, 5057]"} {
 		if !strings.Contains(string(before), want) {
 			t.Fatalf("want %s in the defaults, but got %v and\n%s", want, err, before)
 		}

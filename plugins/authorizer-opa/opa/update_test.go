@@ -42,9 +42,10 @@ func TestUpdateIsCheckedWithTheSitesFiles(t *testing.T) {
 		own   policyset.Set
 		cause string
 	}{
-		"good":    {policyset.Set{"own.rego": "package mezzo.authz\ndeny contains \"no\" if input.object.count > 99"}, ""},
-		"broken":  {policyset.Set{"own.rego": "package mezzo.authz\ndeny contains \"no\" if not is_dropped"}, "own.rego:2"},
-		"lockout": {policyset.Set{"own.rego": "package mezzo.authz\nlet_in if false\ndeny contains \"no\" if not let_in"}, "admin would be locked"},
+		"good":   {policyset.Set{"own.rego": "package mezzo.authz\ndeny contains \"no\" if input.object.count > 99"}, ""},
+		"broken": {policyset.Set{"own.rego": "package mezzo.authz\ndeny contains \"no\" if not is_dropped"}, "own.rego:2"},
+		"lockout": {policyset.Set{"own.rego": "package mezzo.authz\nlet_in if false\ndeny contains \"no\" if not let_in"},
+			"admin would be locked"},
 		"test": {policyset.Set{
 			"own.rego": "package mezzo.authz\nlet_in if false", "own_test.rego": "package own\ntest_it if data.mezzo.authz.let_in",
 		}, "test_it would fail"},

@@ -30,7 +30,7 @@ import (
 type Config struct {
 	Devices    []string `config:"devices" doc:"The GPUs that tasks may use, by UUID (GPU-..., MIG-...) or by index (0, or 0:1 for a MIG device), as nvidia-smi -L shows them. Without it, all of them. Prefer UUIDs: indexes can change when a GPU fails."`
 	DriverRoot string   `config:"driver_root" default:"/" doc:"Folder in which NVIDIA's driver is installed, with its usr and dev, such as /run/nvidia/driver for a driver that runs in a container."`
-	Optional   bool     `config:"optional" doc:"Start without GPUs if the driver is missing, doesn't work or finds none, and keep trying the driver."`
+	Optional   bool     `config:"optional" doc:"Start without GPUs if the driver is missing, fails or finds none, and keep trying it."`
 }
 
 // GPU is a GPU, or a MIG device: a part of a GPU that works like one.
@@ -138,7 +138,8 @@ func New(ctx context.Context, host sdk.Host, c Config, driver Driver) (*Isolator
 	return i, nil
 }
 
-// AwaitLateAnswer returns false at once if the driver has answered in time at the start. Otherwise, it returns true when the driver answers.
+// AwaitLateAnswer returns false at once if the driver has answered in time at the start.
+// Otherwise, it returns true when the driver answers.
 func (i *Isolator) AwaitLateAnswer() bool {
 	if i.late != nil {
 		<-i.late

@@ -36,7 +36,8 @@ func (m machine) checkGPUs(c *gpuSettings) []Finding {
 	version := driverVersion.FindStringSubmatch(m.read(nvidiaProc + "/version"))
 	switch {
 	case c == nil && version != nil:
-		return []Finding{warning("", `NVIDIA's driver is loaded, but no GPUs are offered: add plugin "isolator" "gpu" {}, as docs/gpus.md describes`)}
+		return []Finding{warning("",
+			`NVIDIA's driver is loaded, but no GPUs are offered: add plugin "isolator" "gpu" {}, as docs/gpus.md describes`)}
 	case c == nil:
 		return []Finding{fine("isolator-gpu isn't configured")}
 	case version == nil && c.Optional:

@@ -158,7 +158,8 @@ func (c *checker) warn(b *hclsyntax.Block, format string, args ...any) {
 	c.warnings = append(c.warnings, fmt.Sprintf("%s:%d: ", c.name, b.TypeRange.Start.Line)+fmt.Sprintf(format, args...))
 }
 
-var secretName = regexp.MustCompile(`(?i)(password|passphrase|secret|token|credential|authorization|(api|access|private|secret|license).?key)s?$`)
+var secretName = regexp.MustCompile(
+	`(?i)(password|passphrase|secret|token|credential|authorization|(api|access|private|secret|license).?key)s?$`)
 
 // looksSecret is like hasSecret, for a plugin without a schema. It goes by the names of the attribute and of the members inside it.
 func looksSecret(name string, v cty.Value) bool {

@@ -36,7 +36,9 @@ var ownFileOnly = map[string][]string{
 		"listen", "advertise", "agent_listen", "agent_advertise", "raft_listen", "raft_advertise", "hostname", "data_dir",
 		"raft_key_file", "join_key_file",
 	},
-	"agent":                 {"listen", "advertise", "masters", "hostname", "work_dir", "runtime_dir", "join_token", "join_token_file", "enrolled"},
+	"agent": {
+		"listen", "advertise", "masters", "hostname", "work_dir", "runtime_dir", "join_token", "join_token_file", "enrolled",
+	},
 	"tls":                   {"cert_file", "key_file", "ca_file"},
 	"authentication shared": {"scheduler_key_file"},
 	"scheduler": {

@@ -125,7 +125,8 @@ func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error)
 		defer os.RemoveAll(dir)
 		content, err := os.ReadFile(spec.Binary)
 		spec.Binary = filepath.Join(dir, filepath.Base(spec.Binary))
-		syscall.ForkLock.RLock()                                                                        // a child that inherited the open file would keep it from being executed
+		// A child that inherited the open file would keep it from being executed.
+		syscall.ForkLock.RLock()
 		err = errors.Join(err, os.WriteFile(spec.Binary, content, 0o600), os.Chmod(spec.Binary, 0o755)) //nolint:gosec // a program
 		syscall.ForkLock.RUnlock()
 		if err != nil {

@@ -69,7 +69,9 @@ func (v *Inventory) snapshot(s *agent.State) snapshot {
 	used := s.Used.NonRevocable().NonShared().Filter(func(r resource.Resource) bool { return r.Provider == "" })
 	v.contributing.Lock()
 	defer v.contributing.Unlock()
-	return snapshot{ID: s.AgentID, Info: saved, Isolators: v.isolatorFacts(), Hooks: v.changes, Total: s.Total, Reserved: s.Reserved, Used: used}
+	return snapshot{
+		ID: s.AgentID, Info: saved, Isolators: v.isolatorFacts(), Hooks: v.changes, Total: s.Total, Reserved: s.Reserved, Used: used,
+	}
 }
 
 // Check returns an error if the agent that runs in the work_dir of s would refuse to start with s, or would lack resources for
