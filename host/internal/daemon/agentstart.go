@@ -319,14 +319,19 @@ func (a *agentDaemon) drive(ctx context.Context, machine *agent.Agent) error {
 	a.follow(subscriber)
 	go a.reportRevisions(ctx, subscriber)
 	go a.client.Run(ctx)
-	go a.inventory.WatchDisk(ctx, a.dropCache)
 	go a.launched.Collect(ctx)
+	a.watchResources(ctx)
+	return nil
+}
+
+// watchResources starts to track what the machine has to offer.
+func (a *agentDaemon) watchResources(ctx context.Context) {
+	go a.inventory.WatchDisk(ctx, a.dropCache)
 	a.inventory.WatchContributions(ctx)
 	go a.inventory.Publish(ctx, a.loop.State)
 	for _, p := range a.plugins.Of(kind.Oversubscription) {
 		go inventory.Oversubscribe(ctx, p, a.loop, a.containers, a.Log)
 	}
-	return nil
 }
 
 func (a *agentDaemon) fitness() *inventory.Fitness {
