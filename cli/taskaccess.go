@@ -28,7 +28,7 @@ func (a TaskAccess) Forward(ctx context.Context, t jobtask.Task, port string) (a
 	f.cmd = &cobra.Command{}
 	f.cmd.SetErr(io.Discard) // the caller sees failed connections itself
 	p := &forwardedPort{local: "0", remote: port}
-	ctx, end := context.WithCancelCause(ctx)
+	ctx, end := context.WithCancelCause(ctx) //nolint:govet // the forwarding outlives this call, and ends with the caller's ctx
 	if err := f.open(ctx, []*forwardedPort{p}); err != nil {
 		end(nil)
 		return "", err
@@ -37,7 +37,7 @@ func (a TaskAccess) Forward(ctx context.Context, t jobtask.Task, port string) (a
 	for _, l := range p.listeners {
 		go accept(ctx, l, func(conn net.Conn) { go f.carry(ctx, forwarder, p, conn, end) })
 	}
-	return p.listeners[0].Addr().String(), nil
+	return p.listeners[0].Addr().String(), nil //nolint:govet // see above
 }
 
 // Exec does what `mezzo exec` does, and returns its exit code. It writes errors to the command's Err.

@@ -71,7 +71,7 @@ func bindPorts(o *framework.Offer, want []Port) (bound []Port, used []*mesos.Res
 		if p.Agent == 0 {
 			return nil, nil, false
 		}
-		bound = append(bound, Port{p.Agent, cmp.Or(p.Container, p.Agent), cmp.Or(p.Protocol, "tcp")})
+		bound = append(bound, Port{Agent: p.Agent, Container: cmp.Or(p.Container, p.Agent), Protocol: cmp.Or(p.Protocol, "tcp")})
 	}
 	return bound, used, true
 }

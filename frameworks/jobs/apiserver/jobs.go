@@ -264,7 +264,7 @@ func history(t *access.Team, r *http.Request) (any, error) {
 
 func revisions(j *job.Job) rest.LongList {
 	return rest.LongList{Length: len(j.Versions), Item: func(n int) any {
-		r := api.Revision{*j.Versions[n], job.Diff(j.Versions[max(0, n-1)], j.Versions[n])}
+		r := api.Revision{Version: *j.Versions[n], Changes: job.Diff(j.Versions[max(0, n-1)], j.Versions[n])}
 		r.Secrets = nil
 		return r
 	}}

@@ -133,7 +133,10 @@ func demandOf(j *job.Job) *api.Demand {
 func needsOf(j *job.Job) *api.Demand {
 	v := j.Current()
 	s, t := &v.Spec, v.Spec.Task.Request()
-	d := &api.Demand{s.Priority, s.Gang, s.Preemptible, t.CPUs, t.Mem, t.Disk, t.GPUs, t.GPUFraction, v.Time}
+	d := &api.Demand{
+		Priority: s.Priority, Gang: s.Gang, Preemptible: s.Preemptible, Since: v.Time,
+		CPUs: t.CPUs, Mem: t.Mem, Disk: t.Disk, GPUs: t.GPUs, GPUFraction: t.GPUFraction,
+	}
 	if s.Type == job.Batch {
 		d.Since = j.LastRun().Started
 	}
