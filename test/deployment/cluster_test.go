@@ -95,5 +95,7 @@ func (s *site) applyGoodAndBadFile() {
 		s.expect(s.on(1, "mezzo run --constraint hostname="+host+" -- printenv MARK"), `(?m)^good$`, 1)
 		s.expect(s.on(i+1, "pgrep -x sleep"), tasks[i], 1)
 	}
-	s.await("ssh -F ~/.ssh/config 10.0.0.1 mezzo status")
+	status := s.on(1, "mezzo status || true") // these machines may lack WireGuard, which is a problem of its own
+	s.expect(status, `Settings: +revision 1 of the cluster's file`, 1)
+	s.expect(status, `Problem:.*revision`, 0)
 }

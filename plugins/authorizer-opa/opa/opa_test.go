@@ -132,7 +132,7 @@ func TestUnknownNamesCauseWarnings(t *testing.T) {
 		"allow if input[\"action\"] != \"view_tusk\"":                   `p.rego:2: there is no action "view_tusk"; did you mean "view_task"?`,
 		"allow if {\n some x in [input.action == \"view_tusk\"]\n x}":   `p.rego:3: there is no action "view_tusk"; did you mean "view_task"?`,
 		"allow if input.action in data.verbs":                           "",
-		"allow if input.object.acton == \"view_task\"":                  `p.rego:2: input.object never has a field "acton"`,
+		"allow if input.object.zzyzx == \"view_task\"":                  `p.rego:2: input.object never has a field "zzyzx"`,
 		"allow if input.action == \"run_task\"":                         "",
 		"allow if startswith(input.action, \"view_\")":                  "",
 	} {
