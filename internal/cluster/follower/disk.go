@@ -46,7 +46,7 @@ func (f *Follower) use(s clusterfile.State) {
 }
 
 func write(path string, s clusterfile.State) error {
-	text, _ := json.Marshal(s) // can't fail
+	text, _ := json.Marshal(s)                                  // can't fail
 	if err := atomicfile.Write(path, text, 0o600); err != nil { // tasks without an image see the folder
 		return fmt.Errorf("save the copy of the cluster's file: %w", err)
 	}
