@@ -56,8 +56,13 @@ func (f *runFlags) runOnce(ctx context.Context, job client.Job, gang *jobtask.Ga
 	if err != nil {
 		return nil, err
 	}
-	request := jobtask.OneOff{Task: job.Task, Constraints: job.Constraints, Ports: job.Ports, Gang: gang}
-	request.Uploads, request.Wait, request.Quiet = f.uploads, f.wait, f.quiet
+	request := jobtask.OneOff{Task: job.Task, Uploads: f.uploads, Gang: gang, Wait: f.wait, Quiet: f.quiet}
+	for _, c := range job.Constraints {
+		request.Constraints = append(request.Constraints, jobtask.Constraint(c))
+	}
+	for _, p := range job.Ports {
+		request.Ports = append(request.Ports, jobtask.Port(p))
+	}
 	return scheduler.RunOnce(ctx, request, started)
 }
 
@@ -76,7 +81,9 @@ func (r *taskRun) jobStarted(ctx context.Context, i jobtask.Instance) {
 	task := fromScheduler(r.client, i.Task).task
 	s := &mesos.TaskStatus{TaskId: task.GetTaskId(), AgentId: task.GetAgentId(), State: task.State}
 	r.framework, r.job.Task.TaskId = task.GetFrameworkId(), task.GetTaskId()
-	r.ports = i.Ports
+	for _, p := range i.Ports {
+		r.ports = append(r.ports, client.Port(p))
+	}
 	r.announceOn(i.Host, s)
 	if r.console == nil || i.Ended {
 		r.follow(ctx, s)

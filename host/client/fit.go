@@ -8,16 +8,18 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
 // Constraint is an attribute that an agent must have. The name "hostname" also matches the agent's host name.
-type Constraint = jobtask.Constraint
+type Constraint struct{ Name, Value string }
 
-func choosesSystem(c Constraint) bool {
+// String returns the constraint as NAME=VALUE.
+func (c Constraint) String() string { return c.Name + "=" + c.Value }
+
+func (c Constraint) choosesSystem() bool {
 	return c.Name == "os" || c.Name == "os_version" || c.Name == "hostname"
 }
 
@@ -29,7 +31,7 @@ func RunsWindows(attributes []*mesos.Attribute) bool {
 // meets reports whether an agent meets all constraints. Few commands work on both Unix and Windows, so an agent with Windows has to
 // be asked for.
 func meets(all []Constraint, hostname string, attributes []*mesos.Attribute) bool {
-	if RunsWindows(attributes) && !slices.ContainsFunc(all, choosesSystem) {
+	if RunsWindows(attributes) && !slices.ContainsFunc(all, Constraint.choosesSystem) {
 		return false
 	}
 	for _, c := range all {

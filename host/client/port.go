@@ -9,14 +9,20 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/mezzo-cluster/mezzo/internal/jobtask"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // Port is an agent port that is assigned to a task. If the task has networks, the port is forwarded to the first of them.
-type Port = jobtask.Port
+type Port struct {
+	// Agent is the port number on the agent. 0 means any free port.
+	Agent uint16
+	// Container is the port number in the task's own network. 0 means the same as Agent.
+	Container uint16
+	// Protocol is tcp or udp. Empty means tcp.
+	Protocol string
+}
 
 // usablePorts returns the offered port resources that the offer's role may use.
 func usablePorts(o *framework.Offer) (all []*mesos.Resource) {

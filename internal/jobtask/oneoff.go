@@ -31,14 +31,10 @@ type OneOff struct {
 // Constraint is an attribute and its value.
 type Constraint struct{ Name, Value string }
 
-// String returns the constraint as NAME=VALUE.
-func (c Constraint) String() string { return c.Name + "=" + c.Value }
-
-// Port is a port of a task.
+// Port is a port of a task. A number is 0 if any will do.
 type Port struct {
-	Agent     uint16 // 0 means any free port
-	Container uint16 // the number in the task's own network; 0 means the same as Agent
-	Protocol  string // tcp or udp; empty means tcp
+	Agent, Container uint16
+	Protocol         string
 }
 
 // Gang asks for several copies of a task that start together.

@@ -35,7 +35,8 @@ func (s *Submission) SecretsFor(spec *Spec, team map[string][]byte) map[string][
 	if !spec.OneOff || len(s.OwnSecrets) == 0 {
 		return team
 	}
-	all := maps.Collect(maps.All(team))
+	all := map[string][]byte{}
+	maps.Copy(all, team)
 	for name, value := range s.OwnSecrets {
 		if strings.HasPrefix(name, spec.OwnSecret("")) {
 			all[name] = append([]byte{}, value...) // not nil, since an empty value is a value
