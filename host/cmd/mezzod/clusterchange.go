@@ -105,7 +105,7 @@ func (x *clusterChange) apply(cmd *cobra.Command, driver *rollout.Driver, plan *
 	}
 	for _, side := range plan.sides {
 		if err := side(); err != nil {
-			return fmt.Errorf("the machines have revision %d, but: %w", plan.Revision, err)
+			return fmt.Errorf("revision %d is on the machines, but the rest of the change failed: %w", plan.Revision, err)
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ func TestQuotingIsStable(t *testing.T) {
 func TestShellReadsWordsBack(t *testing.T) {
 	t.Parallel()
 	if _, err := exec.LookPath("sh"); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	words := []string{"", "plain", "a b", "it's", `"$HOME"`, "`id`", "a\nb", "a\n", "~", "*", "#", `\`, "caf\xe9"}
 	line := "printf %s. " + Quote(words...)

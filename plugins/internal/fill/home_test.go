@@ -39,7 +39,7 @@ func TestHomeLeavesOutWhatDoesNotFit(t *testing.T) {
 	t.Parallel()
 	volume, image := t.TempDir(), t.TempDir()
 	if err := unix.Mount("home", volume, "tmpfs", 0, "size=64k"); err != nil {
-		t.Skip("can't mount a small volume:", err)
+		t.Fatal("mount a small volume, which needs root:", err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(volume, unix.MNT_DETACH) })
 	must(t, os.CopyFS(image, fstest.MapFS{

@@ -46,7 +46,8 @@ func (a *API) checkClusterFile(r *http.Request, who auth.Principal, c document.C
 	if err != nil {
 		return nil, err
 	}
-	// The store refuses an earlier version, unless it recognizes a repeated request. A later one could exist by then, without a check.
+	// The policies see the difference from the stored version. So refuse a write that names a higher version: that version could
+	// exist by the time the store compares them. The store itself refuses a lower version, unless the request is a repeat.
 	stored := a.Replica.Get(c.Key)
 	if c.Replaces > stored.Version {
 		return nil, storeError(document.ErrConflict)
