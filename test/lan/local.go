@@ -51,8 +51,9 @@ func RunLocal(t testing.TB, without []string, script string, want ...string) str
 			t.Fatalf("%v: %s", err, out)
 		}
 	}
+	script = `chmod 755 "$1"` + localPrelude + sourceCopy("lan/testdata/checks.sh", checks) + script
 	cmd := exec.CommandContext(t.Context(), "timeout", "--signal=KILL", "540", "unshare", "--net", "--pid", "--mount-proc", "--kill-child",
-		"bash", "-ec", `chmod 755 "$1"`+localPrelude+script, "bash", bin)
+		"bash", "-ec", script, "bash", bin)
 	cmd.Env = cluster.Environment()
 	out, err := cmd.CombinedOutput()
 	if err != nil {

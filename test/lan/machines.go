@@ -45,11 +45,6 @@ serve() { launch "$@"; until [ -s out$1 ]; do kill -0 ${command[$1]}; sleep 0.1;
 signal() { on $1 sh -c "kill -$2 \$(cat /run/command.pid)"; wait ${command[$1]} || [ $2 = KILL ]; }
 # crash N kills the command and its daemons. Tasks survive.
 crash() { signal $1 KILL; while on $1 pgrep -r R,S,D -x 'mezzo(d|-jobs)' >/dev/null; do sleep 0.05; done; }
-# refused PATTERN COMMAND needs the command to fail with a message.
-refused() {
-	if "${@:2}" >refusal 2>&1; then echo "no error from: ${*:2}"; cat refusal; return 1; fi
-	grep -E "$1" refusal || { echo "want $1 from: ${*:2}"; cat refusal; return 1; }
-}
 eventually() {
 	for ((end = SECONDS + 120; SECONDS < end; )); do eval "$1" >attempt 2>&1 && return; sleep 0.3; done
 	echo "never: $1"; cat attempt; return 1
@@ -60,7 +55,6 @@ explain() { :; }
 trap 'status=$?; set +e
 	[ $status = 0 ] || { explain; tail -n 20 log*; for n in ${!first[@]}; do on $n sh -c "tail -n 5 $dir/logs/*"; done; }
 	reset ${!first[@]}; exit $status' EXIT
-set -E; trap '[ "$FUNCNAME" ] || echo "line $LINENO has failed" >&2' ERR
 `
 
 // teamsPrelude extends SetupPrelude with helpers for tests that just need a working cluster. The script acts as a client outside

@@ -17,12 +17,7 @@ import (
 // runSettings runs a script from testdata/settings, after some shell assignments. It logs what the commands have printed.
 func runSettings(t *testing.T, shared, variables, name string) {
 	t.Helper()
-	script := variables + "\n"
-	for _, file := range []string{"prelude.sh", name} {
-		text, err := os.ReadFile(filepath.Join("testdata/settings", file))
-		recorded.Must(t, err)
-		script += string(text)
-	}
+	script := variables + lan.Source(t, "testdata/settings/prelude.sh", "testdata/settings/"+name)
 	t.Log(lan.RunMachines(t, shared, script, `^all steps have passed$`))
 }
 
