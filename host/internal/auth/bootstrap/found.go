@@ -18,6 +18,8 @@ import (
 )
 
 const (
+	// CAName begins the name of each CA that NewCA creates.
+	CAName = "Mezzo cluster CA"
 	// caYears is how long a cluster's CA is valid. Every login and agent depends on it, so it must outlast the cluster.
 	caYears = 100
 	// firstLifetime is the lifetime of a new cluster's first certificates. Renewed certificates get the master's configured lifetime.
@@ -43,7 +45,7 @@ func Found(m Machine) (Cluster, error) {
 	if err := certificate.Machine(m.Hosts).Check(); err != nil {
 		return Cluster{}, err
 	}
-	ca, cert, err := newCA(time.Now())
+	ca, cert, err := NewCA(time.Now(), "")
 	if err != nil {
 		return Cluster{}, fmt.Errorf("create the cluster's CA: %w", err)
 	}
@@ -72,14 +74,19 @@ func Refound(m Machine, ca certificate.CA) error {
 	return nil
 }
 
-func newCA(now time.Time) (ca certificate.CA, cert *x509.Certificate, err error) {
+// NewClusterKey returns the content of a file with a new cluster key.
+func NewClusterKey() []byte { return fmt.Appendf(nil, "%x\n", random(clusterKeySize)) }
+
+// NewCA creates a CA for a cluster. It has no limit on the length of a chain, so that its clients accept its successors, too.
+// lineage is empty for a cluster's first CA; see clusterca.Lineage.
+func NewCA(now time.Time, lineage string) (ca certificate.CA, cert *x509.Certificate, err error) {
 	key, err := newKey()
 	if err != nil {
 		return ca, nil, err
 	}
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: fmt.Sprintf("Mezzo cluster CA %x", random(4))}, // browsers tell CAs apart by their names
-		IsCA:    true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+		Subject: pkix.Name{CommonName: fmt.Sprintf("%s %x", CAName, random(4)), SerialNumber: lineage}, // browsers tell CAs apart by name
+		IsCA:    true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 		NotBefore: now.AddDate(-1, 0, 0), NotAfter: now.AddDate(caYears, 0, 0), // backdated, in case a fast clock is corrected later
 	}
 	if ca.Certificate, err = x509.CreateCertificate(rand.Reader, template, template, key.Public(), key); err != nil {
@@ -98,7 +105,7 @@ func (m Machine) foundMaster(ca certificate.CA) error {
 	}
 	_, err := os.Lstat(m.KeyFile)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = certificate.Save(m.KeyFile, fmt.Appendf(nil, "%x\n", random(clusterKeySize)))
+		err = certificate.Save(m.KeyFile, NewClusterKey())
 	}
 	if err != nil {
 		return err

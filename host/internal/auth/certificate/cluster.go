@@ -20,13 +20,15 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
 
-// CA is the certificate authority that a cluster uses to renew its masters' certificates. Both fields are in DER.
+// CA is the certificate authority that a cluster uses to renew its masters' certificates. All fields are in DER.
 type CA struct {
 	Certificate []byte `json:"certificate"`
 	Key         []byte `json:"key"`
+	// Links let clients of earlier CAs find this one (see clusterca.Successor). The newest comes first.
+	Links [][]byte `json:"links,omitempty"`
 }
 
-// Issue returns a master's certificate in PEM, followed by the CA's certificate, so that clients get the CA in the handshake.
+// Issue returns a master's certificate in PEM, followed by the links and the CA's certificate, so that clients get them in the handshake.
 func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Duration) ([]byte, error) {
 	if err := hosts.Check(); err != nil {
 		return nil, err
@@ -40,22 +42,28 @@ func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Durat
 	if err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
-	return append(Encode(der), Encode(ca.Certificate)...), nil
+	chain := Encode(der)
+	for _, link := range ca.Links {
+		chain = append(chain, Encode(link)...)
+	}
+	return append(chain, Encode(ca.Certificate)...), nil
 }
 
 // Renew reissues a master's certificate if half of its lifetime has passed, or if it lacks one of the hosts. The new
 // certificate keeps the old certificate's hosts. Renew also creates missing files. It reuses the private key, so that
-// readers never see a certificate and a key that don't match.
+// readers don't see a certificate and a key that don't match. Only a new CA brings a new key, since the old one may have leaked.
 func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration) (renewed bool, err error) {
 	if err := ca.addTo(f.CA); err != nil {
 		return false, err
 	}
-	if pair, err := tls.LoadX509KeyPair(f.Cert, f.Key); err == nil {
-		ours := bytes.Equal(pair.Certificate[len(pair.Certificate)-1], ca.Certificate)
-		if ours && fresh(pair.Leaf, now, lifetime) && checkHosts(pair.Leaf, hosts) == nil {
+	if old, err := readCertificates(f.Cert); err == nil {
+		_, mismatch := tls.LoadX509KeyPair(f.Cert, f.Key)
+		if !bytes.Equal(old[len(old)-1].Raw, ca.Certificate) {
+			_ = os.Remove(f.Key) // if the folder is read-only, Save reports that
+		} else if mismatch == nil && fresh(old[0], now, lifetime) && checkHosts(old[0], hosts) == nil {
 			return false, nil
 		}
-		hosts = slices.Concat(hosts, hostsIn(pair.Leaf))
+		hosts = slices.Concat(hosts, hostsIn(old[0]))
 	}
 	key, err := OpenKey(f.Key)
 	if err != nil {

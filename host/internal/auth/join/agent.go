@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -104,7 +103,7 @@ func (a *Agent) Start(ctx context.Context, log *slog.Logger) error {
 		return nil
 	}
 	for pause := (backoff.Backoff{First: 250 * time.Millisecond, Last: 10 * time.Second}); ; {
-		cert, err := a.obtain(ctx)
+		cert, err := a.Obtain(ctx)
 		if err == nil {
 			log.Info("agent joined", "certificate", cert.Subject.CommonName, "expires", cert.NotAfter)
 			go a.keepRenewing(ctx, untilRenewal(cert), log)
@@ -123,7 +122,7 @@ func (a *Agent) Start(ctx context.Context, log *slog.Logger) error {
 func (a *Agent) keepRenewing(ctx context.Context, wait time.Duration, log *slog.Logger) {
 	pause := backoff.Backoff{First: time.Second, Last: 5 * time.Minute}
 	for backoff.Sleep(ctx, jitter(wait)) == nil {
-		if cert, err := a.obtain(ctx); err == nil {
+		if cert, err := a.Obtain(ctx); err == nil {
 			log.Info("certificate renewed", "certificate", cert.Subject.CommonName, "expires", cert.NotAfter)
 			wait = untilRenewal(cert)
 			pause.Reset()
@@ -140,8 +139,8 @@ func untilRenewal(cert *x509.Certificate) time.Duration {
 // jitter shortens a wait by up to half, so that machines that started together don't all ask at once.
 func jitter(d time.Duration) time.Duration { return d - mathrand.N(d/2+1) }
 
-// obtain asks each master in turn for a certificate, and stores it. If any master fails temporarily, the error is temporary.
-func (a *Agent) obtain(ctx context.Context) (*x509.Certificate, error) {
+// Obtain asks each master in turn for a certificate, and stores it. If any master fails temporarily, the error is temporary.
+func (a *Agent) Obtain(ctx context.Context) (*x509.Certificate, error) {
 	id, req, err := a.prepare()
 	if err != nil {
 		return nil, err
@@ -197,12 +196,14 @@ func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req 
 	}
 	post.Header.Set("Content-Type", "application/json")
 	client := http.Client{Timeout: patience, Transport: &http.Transport{
-		DialContext: a.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: patience, TLSClientConfig: &tls.Config{RootCAs: cas, MinVersion: tls.VersionTLS12},
+		DialContext: a.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: patience, TLSClientConfig: trustOrFollow(cas, post.URL.Hostname()),
 	}}
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // never send the token elsewhere
 	resp, err := client.Do(post)
-	switch {
-	case errors.As(err, &x509.UnknownAuthorityError{}):
+	switch unknown := errors.As(err, &x509.UnknownAuthorityError{}); {
+	case unknown && a.Enrolled:
+		return date, errors.New("it belongs to another cluster, or the cluster's CA was replaced while this machine was off")
+	case unknown:
 		return date, errors.New("its certificate isn't from the CA in the join token: the token or the address is for another cluster")
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return date, errors.New("it doesn't accept join tokens: it needs a tls block and join_key_file")

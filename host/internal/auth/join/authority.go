@@ -50,6 +50,7 @@ type Authority struct {
 	documents *replica.Replica
 	tokens    *replica.Decoded[Tokens]
 	revoked   *replica.Decoded[Revocations]
+	rotations *replica.Decoded[Rotation]
 }
 
 // key holds what is derived from one join key: a key for signing tokens, and a CA for signing agents' certificates.

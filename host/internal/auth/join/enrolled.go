@@ -32,6 +32,7 @@ func renewableUntil(cert *x509.Certificate) time.Time {
 // Follow makes the authority read tokens and revocations from a master's shared documents. Call it before using the authority.
 func (a *Authority) Follow(documents *replica.Replica) {
 	a.documents, a.tokens, a.revoked = documents, replica.Decode[Tokens](documents, TokensKey), replica.Decode[Revocations](documents, RevokedKey)
+	a.rotations = replica.Decode[Rotation](documents, RotationKey)
 }
 
 // Revoked reports whether the named agent is in the shared revocation list.

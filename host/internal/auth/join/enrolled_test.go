@@ -26,7 +26,7 @@ func TestEnrolledAgentReturnsAfterWeeks(t *testing.T) {
 	if err := a.Check(); err != nil {
 		t.Error(err)
 	}
-	if cert := must(a.obtain(t.Context())); !isEnrolled(cert) || time.Now().After(cert.NotAfter) {
+	if cert := must(a.Obtain(t.Context())); !isEnrolled(cert) || time.Now().After(cert.NotAfter) {
 		t.Errorf("got a certificate for %s until %s", cert.Subject, cert.NotAfter)
 	}
 	a = m.enrolledAgent(renewalGrace + time.Hour)

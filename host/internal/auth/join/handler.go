@@ -57,6 +57,10 @@ func (a *Authority) Serve(w http.ResponseWriter, r *http.Request, audit *auth.Au
 		http.Error(w, entry.Denied, http.StatusForbidden)
 		return nil
 	}
+	if r := a.rotation(); r.Pending && !slices.Contains(r.Agents, entry.Object) {
+		answer(w, nil, errRotating)
+		return nil
+	}
 	var resp response
 	if !req.DryRun {
 		if resp.Certificate, err = a.issue(csr, token, a.units(req, csr)...); err != nil {
@@ -124,7 +128,7 @@ func (a *Authority) previous(der []byte, csr *x509.CertificateRequest) (token st
 func (a *Authority) authentic(der []byte, csr *x509.CertificateRequest) (*x509.Certificate, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil || !bytes.Equal(cert.RawSubjectPublicKeyInfo, csr.RawSubjectPublicKeyInfo) ||
-		!slices.ContainsFunc(a.keys, func(k key) bool { return cert.CheckSignatureFrom(k.ca) == nil }) {
+		!signedBy(cert, a.CAs()) && !a.rotation().awaits(cert, nameFor(csr)) {
 		return nil, errors.New("no key in the master's join_key_file has signed a certificate for this agent")
 	}
 	return cert, nil

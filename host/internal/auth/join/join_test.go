@@ -83,7 +83,7 @@ func (m *master) agent(token *Token) *Agent {
 func refused(t *testing.T, a *Agent, want string) {
 	t.Helper()
 	before, _ := os.ReadFile(a.Store.File)
-	_, err := a.obtain(t.Context())
+	_, err := a.Obtain(t.Context())
 	if err == nil || !strings.Contains(err.Error(), want) || errors.As(err, &temporaryError{}) {
 		t.Errorf("got %v, want a final error with %q", err, want)
 	}
@@ -120,7 +120,7 @@ func TestRequestChoosesNothing(t *testing.T) {
 		_ = json.Unmarshal(w.Body.Bytes(), &resp)
 		return w.Code, resp
 	}
-	victim, token := must(m.agent(m.token(time.Hour)).obtain(t.Context())), m.token(time.Hour).Text
+	victim, token := must(m.agent(m.token(time.Hour)).Obtain(t.Context())), m.token(time.Hour).Text
 	wish := &x509.CertificateRequest{
 		Subject:  pkix.Name{CommonName: victim.Subject.CommonName, Organization: []string{"admins"}},
 		DNSNames: []string{"master1"}, IPAddresses: []net.IP{{127, 0, 0, 1}},
@@ -158,10 +158,10 @@ func TestNameOutlastsTokensAndKeys(t *testing.T) {
 	m := newMaster(t)
 	token, ca := m.token(time.Hour), m.Load().CAs()[0]
 	a, late := m.agent(token), m.agent(token)
-	name := must(a.obtain(t.Context())).Subject.CommonName
+	name := must(a.Obtain(t.Context())).Subject.CommonName
 	renews := func() {
 		t.Helper()
-		got := must(a.obtain(t.Context()))
+		got := must(a.Obtain(t.Context()))
 		if got.Subject.CommonName != name || got.CheckSignatureFrom(m.Load().CAs()[0]) != nil {
 			t.Fatalf("got a certificate for %v from %v", got.Subject, got.Issuer)
 		}

@@ -31,6 +31,8 @@ const (
 type Cluster struct {
 	// CAs are the cluster's CAs, in DER.
 	CAs []byte `json:"cas"`
+	// AgentCAs are the CAs that this master has derived from its keys, in DER. It signs with the first one.
+	AgentCAs [][]byte `json:"agent_cas,omitempty"`
 	// Masters are the addresses of the masters' HTTP APIs.
 	Masters []string `json:"masters"`
 	// Network is the document that describes the cluster network, if the masters have one.
@@ -92,7 +94,11 @@ func (g *Registrar) Describe(w http.ResponseWriter, _ *http.Request, _ auth.Prin
 
 func (g *Registrar) cluster() Cluster {
 	network := g.Authority.documents.Get(document.Key{Owner: "cluster", Name: "network"})
-	return Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters(), Network: network.Data}
+	c := Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters(), Network: network.Data}
+	for _, ca := range g.Authority.CAs() {
+		c.AgentCAs = append(c.AgentCAs, ca.Raw)
+	}
+	return c
 }
 
 // Enroll serves EnrollPath. Requests with a wrong token are cheap to reject: they take one hash and aren't logged.
@@ -131,6 +137,9 @@ func (g *Registrar) enroll(ctx context.Context, app Application, grant Grant) (n
 	name, e.Cluster = nameFor(csr), g.cluster()
 	if err := grant.admits(app.Token, name); err != nil {
 		return name, e, err
+	}
+	if g.Authority.rotation().Pending {
+		return name, e, refusal{errRotating}
 	}
 	if err := g.Authority.checkAgent(name, app.Token); err != nil {
 		return name, e, refusal{fmt.Errorf("%w: %s", err, joinAgain)}

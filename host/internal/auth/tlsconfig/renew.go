@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	// renewalCheck is the longest time between two checks of a master's certificate.
-	renewalCheck = 10 * time.Second
+	// renewalCheck is the longest time between two checks of a master's certificate. It's short so that all masters change to a
+	// new CA at nearly the same time.
+	renewalCheck = time.Second
 	// caWait is how long a master without a certificate waits for the CA to appear in its registry.
 	caWait = 10 * time.Second
 )
