@@ -19,6 +19,12 @@ func (c *Client) PostJSON(ctx context.Context, at *Agent, path string, v any) er
 	return c.askJSON(ctx, at, leader.Request{Method: http.MethodPost, Path: path}, v)
 }
 
+// PutJSON is like GetJSON, but sends a PUT request with the path, and the body or the stream, of req.
+func (c *Client) PutJSON(ctx context.Context, at *Agent, req leader.Request, v any) error {
+	req.Method = http.MethodPut
+	return c.askJSON(ctx, at, req, v)
+}
+
 func (c *Client) askJSON(ctx context.Context, at *Agent, req leader.Request, v any) error {
 	data, err := c.ask(ctx, at, req)
 	if err != nil {

@@ -69,6 +69,9 @@ const (
 	WriteLocalVolume             Action = "write_local_volume"
 	ChangePluginVersion          Action = "change_plugin_version"
 	ChangeCluster                Action = "change_cluster"
+	UpgradeCluster               Action = "upgrade_cluster"
+	RebootCluster                Action = "reboot_cluster"
+	RotateCluster                Action = "rotate_cluster"
 	IssueIdentity                Action = "issue_identity"
 	ExposePort                   Action = "expose_port"
 	RunFrontDoor                 Action = "run_front_door"
@@ -179,6 +182,9 @@ var actions = []ActionInfo{
 	{ChangePluginVersion, PluginKind, "make an agent run another version of a plugin: /plugins/version. The caller must also be allowed to POST /plugins/reload. A rollout needs it for the old version, too"},
 	{ChangeCluster, SettingKind, "change the cluster's file, which can run any program as root on every machine; one object for each " +
 		"setting that changes. The caller must also be allowed to POST /documents/mezzo/cluster"},
+	{UpgradeCluster, AgentKind, "run a step of `mezzo cluster upgrade` on the agent's machine. The caller also needs change_cluster"},
+	{RebootCluster, AgentKind, "run a step of `mezzo cluster reboot` on the agent's machine. The caller also needs change_cluster"},
+	{RotateCluster, AgentKind, "run a step of `mezzo cluster rotate` on the agent's machine. The caller also needs change_cluster"},
 	{IssueIdentity, IdentityKind, "give a task a token for an audience; the subject is its framework's principal"},
 	{ExposePort, TaskKind, "open a task's ports to other principals; asked after run_task, if the task has the network label mezzo.expose"},
 	{RunFrontDoor, TaskKind, "launch a front door, which reaches the routed ports of all teams; asked after run_task, if the task has the network label mezzo.front_door"},

@@ -256,9 +256,9 @@ func TestActions(t *testing.T) {
 			t.Errorf("ActionByName(%s): got %+v", a.Action, b)
 		}
 	}
-	if len(seen) != 80 {
+	if len(seen) != 83 {
 		t.Errorf("got %d actions, want Mesos's 53, kill_task, five for local volumes, one for plugins, one for identities, "+
-			"one for the cluster's file, two for the network and 16 of the job scheduler", len(seen))
+			"four for the whole cluster, two for the network and 16 of the job scheduler", len(seen))
 	}
 	if _, ok := authorizer.ActionByName("sing"); ok {
 		t.Error("ActionByName finds an action that doesn't exist")

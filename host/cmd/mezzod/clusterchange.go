@@ -1,10 +1,10 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,10 +18,9 @@ import (
 
 // clusterChange is a run of a command that changes the cluster's file.
 type clusterChange struct {
-	o           *cli.Options
-	yes, dryRun bool
-	message     string
-	pace        rollout.Pace
+	*clusterOperation
+
+	message string
 	// teams is nil if the file has none. adopt makes the shipped policies follow the release, as the first revision does anyway.
 	teams *teamfile.File
 	adopt bool
@@ -29,16 +28,10 @@ type clusterChange struct {
 
 // newClusterChange adds the flags of a rollout to a command.
 func newClusterChange(o *cli.Options, cmd *cobra.Command) *clusterChange {
-	x, flags := &clusterChange{o: o}, cmd.Flags()
-	flags.BoolVarP(&x.yes, "yes", "y", false, "don't ask for confirmation")
-	flags.BoolVar(&x.dryRun, "dry-run", false, "only check, and show what would change")
+	x, flags := &clusterChange{clusterOperation: newClusterOperation(o, cmd)}, cmd.Flags()
 	flags.StringVarP(&x.message, "message", "m", "", "`TEXT` for the history")
 	flags.IntVar(&x.pace.Canaries, "canaries", 1, "`NUMBER` of machines of each kind to change first")
 	flags.IntVar(&x.pace.Batch, "batch", 0, "`NUMBER` of machines in each later batch (default a tenth of all, and at least 5)")
-	flags.DurationVar(&x.pace.HealthyFor, "healthy-for", 10*time.Second, "how long to watch each batch")
-	flags.DurationVar(&x.pace.Timeout, "timeout", 2*time.Minute, "how long a machine may take to check or use the change")
-	flags.BoolVar(&x.pace.NoTrial, "no-trial", false, "don't run the trial container")
-	cli.ForAdministrators(cmd)
 	return x
 }
 
@@ -55,43 +48,29 @@ type clusterPlan struct {
 
 // run rolls out a change. It calls choose while it holds the lease, so nobody else changes the file in between.
 func (x *clusterChange) run(cmd *cobra.Command, choose func(rollout.Stored) (rollout.Change, error)) error {
-	if x.pace.Canaries < 1 || x.pace.Batch < 0 || x.pace.HealthyFor < 0 || x.pace.Timeout <= 0 {
-		return cli.UsageError{Err: errors.New("--canaries and --timeout must be above 0, and --batch and --healthy-for can't be negative")}
+	if x.pace.Canaries < 1 || x.pace.Batch < 0 {
+		return cli.UsageError{Err: errors.New("--canaries must be above 0, and --batch can't be negative")}
 	}
-	c, err := x.o.Client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	if x.o.Output == "json" {
-		out = cmd.ErrOrStderr()
-	}
-	driver, err := rollout.Begin(ctx, c, x.pace, cmd.ErrOrStderr())
-	if err != nil {
-		return err
-	}
-	defer driver.Close(ctx)
-	plan := &clusterPlan{}
-	if plan.Plan, err = driver.Plan(ctx, choose); err != nil {
-		return err
-	}
-	plan.Show(out)
-	if err := errors.Join(x.planPolicies(cmd, out, c, plan), x.planTeams(cmd, out, c, plan)); err != nil {
-		return err
-	}
-	note := fmt.Sprintf("Nothing changes. The cluster has revision %d.", plan.Revision)
-	switch {
-	case !plan.Pending() && len(plan.sides) == 0:
-	case x.dryRun:
-		note = "This was a dry run, so nothing has changed."
-	default:
-		if err := x.apply(cmd, driver, plan); err != nil {
-			return err
+	return x.withLease(cmd, func(ctx context.Context, driver *rollout.Driver, out io.Writer) (rows cli.Rows, err error) {
+		plan, c := &clusterPlan{}, driver.Client()
+		if plan.Plan, err = driver.Plan(ctx, choose); err != nil {
+			return rows, err
 		}
-		plan.Applied, note = true, fmt.Sprintf("Applied. The cluster has revision %d.", plan.Revision)
-	}
-	return x.o.Print(cmd.OutOrStdout(), cli.Rows{Notes: []string{note}, Value: plan})
+		plan.Show(out)
+		if err := errors.Join(x.planPolicies(cmd, out, c, plan), x.planTeams(cmd, out, c, plan)); err != nil {
+			return rows, err
+		}
+		note := fmt.Sprintf("Nothing changes. The cluster has revision %d.", plan.Revision)
+		switch {
+		case !plan.Pending() && len(plan.sides) == 0:
+		case x.dryRun:
+			note = dryRunNote
+		default:
+			err = x.apply(cmd, driver, plan)
+			plan.Applied, note = true, fmt.Sprintf("Applied. The cluster has revision %d.", plan.Revision)
+		}
+		return cli.Rows{Notes: []string{note}, Value: plan}, err
+	})
 }
 
 func (x *clusterChange) apply(cmd *cobra.Command, driver *rollout.Driver, plan *clusterPlan) error {

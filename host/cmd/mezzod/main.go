@@ -16,7 +16,7 @@ func main() { cli.Main(newRoot()) }
 func newRoot() *cobra.Command {
 	root, _ := cli.NewRoot(
 		newUser, newAudit, newLocal, newCluster, newMaster, newRegistry, newDocument, newIdentity, newAgent,
-		newConfig, newDoctor, newTLS, newPlugin, policy.NewCommand, newTeam, newLogLevel, newProfile, newMigrate,
+		newConfig, newDoctor, newTLS, newPlugin, policy.NewCommand, newTeam, newLogLevel, newProfile, newMigrate, newMachineStep,
 	)
 	return addVariableFlags(root)
 }

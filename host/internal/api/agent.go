@@ -26,6 +26,8 @@ type AgentConfig struct {
 	Feed *agentapi.Feed
 	// Calls is shared with the executor API. It may be nil.
 	Calls *endpoint.Calls
+	// Steps is nil on a machine that was set up by hand.
+	Steps *agentapi.Steps
 }
 
 // NewAgent returns the API of an agent. Wrap it in endpoint.Guard before you serve it.
@@ -42,7 +44,7 @@ func NewAgent(c AgentConfig) http.Handler {
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, c.Gate, c.Log),
 		Agent: c.Agent, Control: c.Control, Calls: cmp.Or(c.Calls, endpoint.NewCalls()), About: daemon,
-		Providers: c.Providers, Log: c.Log,
+		Providers: c.Providers, Steps: c.Steps, Log: c.Log,
 	}).Routes()...)
 	mux.Handle(c.Extra...)
 	mux.Handle(endpoint.Route{Path: "/help", Handler: daemon.Help(mux)})

@@ -23,6 +23,10 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 	if err != nil {
 		return nil, err
 	}
+	steps, err := a.steps()
+	if err != nil {
+		return nil, err
+	}
 	a.authenticator = ways.Authenticator
 	audit := auth.NewAuditor(a.Log)
 	plugins := &admin.API{
@@ -40,7 +44,7 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 			Extra: append(plugins.Routes(), plugins.VersionRoute(agentapi.Guard(a, a.control)), a.executorRoute()),
 			Log:   a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
 		},
-		Agent: a, Feed: &a.feed, Providers: a.providers,
+		Agent: a, Feed: &a.feed, Providers: a.providers, Steps: steps,
 	}), nil
 }
 

@@ -3,10 +3,12 @@ package daemon
 import (
 	"context"
 	"errors"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/agentapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
@@ -38,6 +40,15 @@ func (a *agentDaemon) follow(s *link.Subscriber) {
 	d.Hold = func(reason string) { a.loop.Post(agent.HoldChanged{Reason: reason}) }
 	d.Hold(a.Follower.Lack())
 	a.Follower.Follow(d)
+}
+
+// steps returns nil on a machine that was set up by hand.
+func (a *agentDaemon) steps() (*agentapi.Steps, error) {
+	if a.Follower == nil {
+		return nil, nil //nolint:nilnil // such a machine has no steps
+	}
+	self, err := os.Executable()
+	return &agentapi.Steps{Program: self, File: a.Path}, err
 }
 
 // following returns the effects that masters and agents have in common.

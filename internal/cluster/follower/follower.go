@@ -6,6 +6,7 @@ package follower
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"log/slog"
 	"sync/atomic"
@@ -49,11 +50,12 @@ type Daemon struct {
 // Follower follows the cluster's file for one process. Its methods are safe for concurrent use. A daemon that was set up by hand has
 // a nil Follower, whose methods do nothing.
 type Follower struct {
-	member *clusterfile.Member
-	daemon atomic.Pointer[Daemon] // nil until it has started
-	report atomic.Pointer[replica.SettingsReport]
-	lack   atomic.Pointer[string]
-	trying atomic.Bool
+	member  *clusterfile.Member
+	process string
+	daemon  atomic.Pointer[Daemon] // nil until it has started
+	report  atomic.Pointer[replica.SettingsReport]
+	lack    atomic.Pointer[string]
+	trying  atomic.Bool
 
 	// Only Run's goroutine uses the fields below.
 	defaultsChanged func() bool
@@ -82,7 +84,7 @@ func Run(ctx context.Context, path string, log *slog.Logger, run func(context.Co
 	if member == nil {
 		return run(ctx, nil)
 	}
-	f := &Follower{member: member, log: log, obstacle: errors.New("it hasn't finished starting")}
+	f := &Follower{member: member, process: rand.Text(), log: log, obstacle: errors.New("it hasn't finished starting")}
 	if err := f.begin(); err != nil {
 		return err
 	}

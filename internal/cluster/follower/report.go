@@ -22,7 +22,9 @@ func (f *Follower) Report() *replica.SettingsReport {
 
 // reportChanging tells a rollout that the daemon may restart, so that it doesn't restart another master at the same time.
 func (f *Follower) reportChanging() {
-	f.report.Store(&replica.SettingsReport{Machine: f.member.Machine, Host: f.member.Host, Revision: f.state.Kept.Number, Changing: true})
+	f.report.Store(&replica.SettingsReport{
+		Machine: f.member.Machine, Host: f.member.Host, Process: f.process, Revision: f.state.Kept.Number, Changing: true,
+	})
 }
 
 // reportOf describes a daemon that has started with the state's running revision.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/signal"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterfile"
@@ -24,7 +26,10 @@ const (
 
 // follow returns ErrRestart, or ctx's error.
 func (f *Follower) follow(ctx context.Context) error {
-	for {
+	asked := make(chan os.Signal, 1)
+	notifyRestart(asked)
+	defer signal.Stop(asked)
+	for len(asked) == 0 {
 		if err := f.step(ctx); err != nil {
 			return err
 		}
@@ -36,6 +41,8 @@ func (f *Follower) follow(ctx context.Context) error {
 			return err
 		}
 	}
+	f.reportChanging()
+	return ErrRestart
 }
 
 // step does what is due. It returns nil or ErrRestart.
@@ -204,7 +211,7 @@ func (f *Follower) warn(saveErr error) {
 // publish updates the results of Report and Lack.
 func (f *Follower) publish(d *Daemon) {
 	r := reportOf(f.member, f.state)
-	r.Check, r.Overridden = f.check, shortPaths(f.overridden)
+	r.Process, r.Check, r.Overridden = f.process, f.check, shortPaths(f.overridden)
 	f.report.Store(&r)
 	reason := unheard
 	if document, err := f.document.Get(); err == nil && time.Since(f.lastContact) < contactGrace {

@@ -8,6 +8,8 @@ type SettingsReport struct {
 	// Machine is the same for all daemons of one machine. Host is its host name.
 	Machine string `json:"machine"`
 	Host    string `json:"host"`
+	// Process is different after each start of the daemon.
+	Process string `json:"process,omitempty"`
 	// Revision is the revision that the daemon runs, and that it has finished starting or reloading with.
 	Revision int `json:"revision"`
 	// Trial is the ID of the trial in which the daemon runs Revision, or "" if it has kept the revision.

@@ -12,6 +12,12 @@ import (
 // leaveSignal makes an agent end its tasks and leave the cluster.
 const leaveSignal = syscall.SIGUSR1
 
+// restartSignal makes a daemon hand over the lead, and exit with follower.RestartCode.
+const restartSignal = syscall.SIGUSR2
+
+// Detached returns the attributes of a process that outlives its parent and the parent's process group.
+func Detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }
+
 func checkSystem() error { return nil }
 
 // tryLock takes an exclusive lock that lasts until f is closed. It returns false if the file is already locked.

@@ -13,7 +13,10 @@ func checkSystem() error {
 
 // The rest of this file only has to compile. It's never used, because Open fails on Windows.
 
-const leaveSignal = syscall.SIGTERM
+const leaveSignal, restartSignal = syscall.SIGTERM, syscall.SIGTERM
+
+// Detached returns no attributes.
+func Detached() *syscall.SysProcAttr { return nil }
 
 func tryLock(*os.File) bool           { return true }
 func tryShare(*os.File) bool          { return true }

@@ -20,7 +20,7 @@ func (r *run) putBack(ctx context.Context, cause error) error {
 	current := r.before.Document.Current.Number
 	var failures []error
 	release := func(ctx context.Context, batch []*Machine) error {
-		r.say("Putting %s back to revision %d.", listOf(batch), current)
+		r.Say("Putting %s back to revision %d.", ListOf(batch), current)
 		if err := r.edit(ctx, r.note("take back"), func(s *Stored) { unassign(&s.Document, idsOf(batch)) }); err != nil {
 			return err
 		}
@@ -37,7 +37,7 @@ func (r *run) putBack(ctx context.Context, cause error) error {
 		return !slices.Contains(r.passed, m) && r.before.Document.AssignmentOf(m.ID).Machines == nil
 	})
 	if err == nil {
-		err = r.inOrder(ctx, changed, r.pace.BatchSize(len(r.machines)), release)
+		err = r.InOrder(ctx, changed, r.pace.BatchSize(len(r.machines)), release)
 	}
 	if err == nil { // this leaves only machines that are off
 		err = r.edit(ctx, r.note("take back"), func(s *Stored) { s.Document.Assignments = nil })
@@ -48,7 +48,7 @@ func (r *run) putBack(ctx context.Context, cause error) error {
 	if err := errors.Join(failures...); err != nil {
 		return fmt.Errorf("%w\nSuch a machine goes back to revision %d by itself when it can; see `mezzo status`", err, current)
 	}
-	r.say("All machines that answer are back at revision %d.", current)
+	r.Say("All machines that answer are back at revision %d.", current)
 	return nil
 }
 
@@ -63,7 +63,7 @@ func (d *Driver) endTrials(ctx context.Context, doc *clusterfile.Document) error
 	if len(ids) == 0 {
 		return nil
 	}
-	d.say("Taking back the unconfirmed change of an interrupted command on %s.", cli.SomeOf(ids))
+	d.Say("Taking back the unconfirmed change of an interrupted command on %s.", cli.SomeOf(ids))
 	unassign(doc, ids)
 	if err := d.edit(ctx, "take back a trial of the cluster's file", func(s *Stored) { unassign(&s.Document, ids) }); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 
 // prepare returns the first batches, which begin with a machine that can run the trial container. It changes nothing.
 func (r *run) prepare(ctx context.Context) (canaries [][]*Machine, _ error) {
-	voters := slices.DeleteFunc(slices.Clone(r.affected), func(m *Machine) bool { return !m.votes() })
+	voters := slices.DeleteFunc(slices.Clone(r.affected), func(m *Machine) bool { return !m.Votes() })
 	if len(voters) > 0 {
 		if _, err := r.nextVoter(ctx, voters); err != nil {
 			return nil, err
@@ -32,7 +32,7 @@ func (r *run) prepare(ctx context.Context) (canaries [][]*Machine, _ error) {
 	if len(canaries) > 0 || r.pace.NoTrial || !slices.ContainsFunc(r.affected, hasAgent) {
 		return append(canaries, untested...), nil
 	}
-	if first := r.firstThatCanTry(ctx, slices.DeleteFunc(slices.Clone(voters), (*Machine).leads)); first != nil {
+	if first := r.firstThatCanTry(ctx, slices.DeleteFunc(slices.Clone(voters), (*Machine).Leads)); first != nil {
 		return slices.Insert(untested, 0, []*Machine{first}), nil
 	}
 	if r.firstThatCanTry(ctx, voters) != nil { // only the leader can, and it still goes last

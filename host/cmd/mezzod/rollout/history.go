@@ -128,6 +128,14 @@ func (s Stored) unfinished() *Entry {
 	return &s.History.Entries[0]
 }
 
+// CheckFinished returns an error while the machines may have different revisions.
+func (s Stored) CheckFinished() error {
+	if s.unfinished() != nil || len(s.Document.Assignments) > 0 {
+		return errors.New("a rollout of the cluster's file is unfinished; finish it first, or run `mezzo cluster rollback`")
+	}
+	return nil
+}
+
 // Revision returns a revision from the history. Revision 0 is the state before the first file.
 func (s Stored) Revision(number int) (clusterfile.Revision, error) {
 	known := []clusterfile.Revision{{}, s.Document.Current}

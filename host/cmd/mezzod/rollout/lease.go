@@ -71,7 +71,7 @@ func (d *Driver) takeLease(ctx context.Context) error {
 			if held != nil && held.ID != d.lease.ID {
 				if seen == nil {
 					seen, lapse = held, time.Now().Add(leaseTime)
-					d.say("Checking whether the command of %s is still running.", held.By)
+					d.Say("Checking whether the command of %s is still running.", held.By)
 				}
 				if held.ID != seen.ID || !held.Until.Equal(seen.Until) {
 					return finalError{fmt.Errorf("%s is changing the cluster; try again when that command has ended", held.By)}
@@ -102,12 +102,28 @@ func (d *Driver) Close(ctx context.Context) {
 // errLeaseLost means that another command drives the cluster now.
 var errLeaseLost = errors.New("another command has taken over, since this one couldn't renew its lease; see `mezzo cluster history`")
 
+// CheckLease returns an error if another command has taken over, as after a laptop's sleep. Call and Send check that themselves.
+func (d *Driver) CheckLease(ctx context.Context) error {
+	var doc clusterfile.Document
+	if _, err := readDocument(ctx, d.client, replica.ClusterFile, &doc); err != nil {
+		return err
+	}
+	return d.checkHolder(doc)
+}
+
+func (d *Driver) checkHolder(doc clusterfile.Document) error {
+	if doc.Lease == nil || doc.Lease.ID != d.lease.ID {
+		return Final(errLeaseLost)
+	}
+	return nil
+}
+
 // edit changes the documents. It may call change several times, also on its own result.
 func (d *Driver) edit(ctx context.Context, note string, change func(*Stored)) error {
-	return retry(ctx, d.pace.wayBack(), func(ctx context.Context) error {
+	return d.Retry(ctx, func(ctx context.Context) error {
 		return d.write(ctx, note, func(s *Stored) error {
-			if held := s.Document.Lease; held == nil || held.ID != d.lease.ID {
-				return finalError{errLeaseLost}
+			if err := d.checkHolder(s.Document); err != nil {
+				return err
 			}
 			s.Document.Lease = d.renewedLease()
 			change(s)
@@ -144,6 +160,13 @@ func (d *Driver) write(ctx context.Context, note string, change func(*Stored) er
 	return nil
 }
 
-func (d *Driver) say(format string, args ...any) {
+// Client returns the driver's connection to the masters.
+func (d *Driver) Client() *client.Client { return d.client }
+
+// Pace returns how fast the driver goes.
+func (d *Driver) Pace() Pace { return d.pace }
+
+// Say prints a line of progress.
+func (d *Driver) Say(format string, args ...any) {
 	fmt.Fprintln(d.progress, cli.Escape(fmt.Sprintf(format, args...)))
 }

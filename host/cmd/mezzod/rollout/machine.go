@@ -1,8 +1,10 @@
 // Package rollout moves the machines of a cluster to a revision of the cluster's file, a few at a time, and puts them back if one
-// fails. All progress is in the shared documents, so running a command again continues it. Only mezzod's commands import it.
+// fails. All progress is in the shared documents, so running a command again continues it.
+// Its Driver also takes other commands through the machines, and runs their steps there. Only mezzod's commands import it.
 package rollout
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/cli"
@@ -36,17 +38,29 @@ func (m *Machine) String() string {
 	return m.Host
 }
 
-// votes reports whether the machine is part of the masters' or the job schedulers' quorum.
-func (m *Machine) votes() bool {
+// Votes reports whether the machine is part of the masters' or the job schedulers' quorum.
+func (m *Machine) Votes() bool {
 	return m.Daemon(fleet.MasterKind) != nil || m.Daemon(fleet.SchedulerKind) != nil
 }
 
-func (m *Machine) leads() bool {
+// Leads reports whether the machine's master was the leader when its daemons were read.
+func (m *Machine) Leads() bool {
 	master := m.Daemon(fleet.MasterKind)
 	return master != nil && master.Leader
 }
 
-func listOf(machines []*Machine) string {
+// checkAgents refuses a machine with two agents. One could answer for the other, and hide its failure.
+func (m *Machine) checkAgents() error {
+	for _, daemon := range m.Daemons {
+		if first := m.Daemon(daemon.Kind); first.AgentID != daemon.AgentID {
+			return fmt.Errorf("the agents %s and %s both say that they're on %s; stop the wrong one", first.AgentID, daemon.AgentID, m)
+		}
+	}
+	return nil
+}
+
+// ListOf names some machines in a message.
+func ListOf(machines []*Machine) string {
 	var names []string
 	for _, m := range machines {
 		names = append(names, m.String())

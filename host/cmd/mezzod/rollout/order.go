@@ -32,12 +32,10 @@ func (p Pace) wayBack() time.Duration { return p.trialTime() + restartTime }
 // BatchSize returns the size of the batches after the first.
 func (p Pace) BatchSize(machines int) int { return cmp.Or(p.Batch, max(5, machines/10)) }
 
-// step changes some machines at once, and returns when they work again.
-type step func(context.Context, []*Machine) error
-
-// inOrder changes machines in batches, and then those that vote one at a time, the leader last. It stops at the first error.
-func (d *Driver) inOrder(ctx context.Context, machines []*Machine, batchSize int, change step) error {
-	workers := slices.DeleteFunc(slices.Clone(machines), (*Machine).votes)
+// InOrder changes machines in batches, and then those that vote one at a time, the leader last. It stops at the first error.
+// change must return only once its machines work again.
+func (d *Driver) InOrder(ctx context.Context, machines []*Machine, batchSize int, change func(context.Context, []*Machine) error) error {
+	workers := slices.DeleteFunc(slices.Clone(machines), (*Machine).Votes)
 	for batch := range slices.Chunk(workers, batchSize) {
 		if err := change(ctx, batch); err != nil {
 			return err
@@ -63,7 +61,7 @@ func without(machines, others []*Machine) []*Machine {
 // nextVoter waits until one of the machines can be restarted without risking a quorum. It looks for the leader anew each time.
 func (d *Driver) nextVoter(ctx context.Context, voters []*Machine) (next *Machine, _ error) {
 	_, err := d.await(ctx, d.pace.Timeout, func(s *survey) error {
-		next = voters[max(0, slices.IndexFunc(voters, func(m *Machine) bool { return !cmp.Or(s.machines[m.ID], m).leads() }))]
+		next = voters[max(0, slices.IndexFunc(voters, func(m *Machine) bool { return !cmp.Or(s.machines[m.ID], m).Leads() }))]
 		return s.checkQuorum(next)
 	})
 	if err != nil {

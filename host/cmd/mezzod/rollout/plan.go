@@ -105,11 +105,11 @@ func (p *Plan) readAnswers() error {
 	kinds, refusing := map[string]*Kind{}, map[string][]*Machine{}
 	var refusals []string
 	for _, m := range p.machines {
+		if err := m.checkAgents(); err != nil {
+			return err
+		}
 		answers := []Answer{}
 		for _, daemon := range m.Daemons {
-			if first := m.Daemon(daemon.Kind); first.AgentID != daemon.AgentID { // one could answer for the other, and hide its failure
-				return fmt.Errorf("the agents %s and %s both say that they're on %s; stop the wrong one", first.AgentID, daemon.AgentID, m)
-			}
 			check := daemon.Settings.Check
 			a := Answer{daemon.Kind, check.Effect, check.Changes, check.Overridden}
 			if check.Problem != "" {
@@ -131,7 +131,7 @@ func (p *Plan) readAnswers() error {
 	}
 	var all []error
 	for _, refusal := range refusals {
-		all = append(all, fmt.Errorf("on %s, %s", listOf(refusing[refusal]), refusal))
+		all = append(all, fmt.Errorf("on %s, %s", ListOf(refusing[refusal]), refusal))
 	}
 	return errors.Join(all...)
 }
@@ -205,10 +205,10 @@ func (p *Plan) Show(w io.Writer) {
 		line("")
 	}
 	if len(p.Down) > 0 {
-		line("These don't answer, and follow when they return: %s.", daemonList(p.Down))
+		line("These don't answer, and follow when they return: %s.", DaemonList(p.Down))
 	}
 	if len(p.Apart) > 0 {
-		line("These don't follow the file, since they were set up by hand or run an earlier release: %s.", daemonList(p.Apart))
+		line("These don't follow the file, since they were set up by hand or run an earlier release: %s.", DaemonList(p.Apart))
 	}
 }
 
@@ -225,7 +225,8 @@ func describe(c replica.SettingChange) string {
 	return fmt.Sprintf("~ %s: %s -> %s", c.Path, oneLine(c.Old), oneLine(c.New))
 }
 
-func daemonList(daemons []Daemon) string {
+// DaemonList names some daemons in a message.
+func DaemonList(daemons []Daemon) string {
 	var names []string
 	for _, d := range daemons {
 		names = append(names, d.Kind+" "+d.Name)

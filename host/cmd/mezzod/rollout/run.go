@@ -53,7 +53,7 @@ func (d *Driver) Run(ctx context.Context, p *Plan, message string) error {
 	}
 	switch err := r.forward(ctx, canaries); {
 	case ctx.Err() != nil:
-		d.say("Machines go back from a change that isn't confirmed. To finish, run the command again.")
+		d.Say("Machines go back from a change that isn't confirmed. To finish, run the command again.")
 		return ctx.Err()
 	case errors.Is(err, errLeaseLost):
 		return err
@@ -70,11 +70,11 @@ func (r *run) note(verb string) string {
 func (r *run) forward(ctx context.Context, canaries [][]*Machine) error {
 	for _, batch := range canaries {
 		r.testers[batch[0]].isCanary = true
-		if err := r.inOrder(ctx, batch, len(batch), r.change); err != nil {
+		if err := r.InOrder(ctx, batch, len(batch), r.change); err != nil {
 			return err
 		}
 	}
-	return r.inOrder(ctx, without(r.affected, slices.Concat(canaries...)), r.pace.BatchSize(len(r.machines)), r.changeLater)
+	return r.InOrder(ctx, without(r.affected, slices.Concat(canaries...)), r.pace.BatchSize(len(r.machines)), r.changeLater)
 }
 
 // changeLater leaves out machines that were turned off since the plan, because that says nothing about the revision.
@@ -83,10 +83,10 @@ func (r *run) changeLater(ctx context.Context, batch []*Machine) error {
 	if err != nil {
 		return err
 	}
-	on := slices.DeleteFunc(slices.Clone(batch), func(m *Machine) bool { return s.machines[m.ID] == nil && !m.votes() })
+	on := slices.DeleteFunc(slices.Clone(batch), func(m *Machine) bool { return s.machines[m.ID] == nil && !m.Votes() })
 	r.Down = append([]Daemon{}, s.down...)
 	if off := without(batch, on); len(off) > 0 {
-		r.say("These no longer answer, and follow when they return: %s.", listOf(off))
+		r.Say("These no longer answer, and follow when they return: %s.", ListOf(off))
 	}
 	if len(on) == 0 {
 		return nil
@@ -96,8 +96,8 @@ func (r *run) changeLater(ctx context.Context, batch []*Machine) error {
 
 // change gives the revision to a batch on trial, tests the machines, and confirms it.
 func (r *run) change(ctx context.Context, batch []*Machine) error {
-	_ = onEach(batch, func(m *Machine) error { r.testers[m].rehearse(ctx); return nil })
-	r.say("Changing %s.", listOf(batch))
+	_ = OnEach(batch, func(m *Machine) error { r.testers[m].rehearse(ctx); return nil })
+	r.Say("Changing %s.", ListOf(batch))
 	r.trying = batch
 	trial := &clusterfile.Trial{ID: rand.Text(), Timeout: r.pace.trialTime()}
 	if err := r.assign(ctx, "try", batch, trial); err != nil {
@@ -113,7 +113,7 @@ func (r *run) change(ctx context.Context, batch []*Machine) error {
 		return err
 	}
 	r.passed, r.trying = append(r.passed, batch...), nil
-	r.say("Confirmed on %d of %s.", len(r.passed), cli.Count(len(r.affected), "machine"))
+	r.Say("Confirmed on %d of %s.", len(r.passed), cli.Count(len(r.affected), "machine"))
 	return nil
 }
 
@@ -129,9 +129,9 @@ func (r *run) test(ctx context.Context, batch []*Machine, trial *clusterfile.Tri
 	if err := r.awaitReports(ctx, r.pace.wayBack(), batch, inTrial); err != nil { // a daemon that was cut off says why once it's back
 		return err
 	}
-	err := onEach(batch, func(m *Machine) error { return r.testers[m].test(ctx) })
+	err := OnEach(batch, func(m *Machine) error { return r.testers[m].test(ctx) })
 	if err == nil {
-		err = onEach(r.passed, func(m *Machine) error { return r.testers[m].recheck(ctx) })
+		err = OnEach(r.passed, func(m *Machine) error { return r.testers[m].recheck(ctx) })
 	}
 	if err != nil {
 		return err
@@ -142,8 +142,8 @@ func (r *run) test(ctx context.Context, batch []*Machine, trial *clusterfile.Tri
 	return err
 }
 
-// onEach works on machines in parallel. The error names the first machine that fails.
-func onEach(machines []*Machine, work func(*Machine) error) error {
+// OnEach works on machines in parallel. The error names the first machine that fails.
+func OnEach(machines []*Machine, work func(*Machine) error) error {
 	return fleet.InParallel(machines, func(m *Machine) error {
 		if err := work(m); err != nil {
 			return fmt.Errorf("on %s: %w", m, err)

@@ -22,6 +22,13 @@ type tester struct {
 	worked bool
 }
 
+// Trial notes how a machine works now. test then runs the trial container, and watches the plugins, to see that it still does.
+func (d *Driver) Trial(ctx context.Context, m *Machine) (test func(context.Context) error) {
+	t := &tester{driver: d, machine: m}
+	t.rehearse(ctx)
+	return t.test
+}
+
 // rehearse notes how the machine works before the change, and reports whether it can run the trial container. It does that only once.
 func (t *tester) rehearse(ctx context.Context) bool {
 	if t.watch != nil {
@@ -31,7 +38,7 @@ func (t *tester) rehearse(ctx context.Context) bool {
 	if hasAgent(t.machine) && !t.driver.pace.NoTrial {
 		result := t.watch.Rehearse(ctx)
 		if t.worked = result.Outcome == trial.Passed; !t.worked {
-			t.driver.say("Even before the change, the trial container doesn't run on %s: %s", t.machine, result.Reason)
+			t.driver.Say("Even before the change, the trial container doesn't run on %s: %s", t.machine, result.Reason)
 		}
 	}
 	return t.worked
@@ -86,10 +93,10 @@ func (t *tester) tryContainer(ctx context.Context) error {
 		return ctx.Err()
 	case result.Outcome == trial.Failed:
 		return fmt.Errorf("the trial container has failed: %s", result.Reason)
-	case result.Outcome == trial.NotTried && (t.isCanary || t.machine.votes()):
+	case result.Outcome == trial.NotTried && (t.isCanary || t.machine.Votes()):
 		return fmt.Errorf("the trial container no longer starts: %s", result.Reason)
 	case result.Outcome == trial.NotTried:
-		t.driver.say("The trial container wasn't tried on %s: %s", t.machine, result.Reason)
+		t.driver.Say("The trial container wasn't tried on %s: %s", t.machine, result.Reason)
 	}
 	return nil
 }

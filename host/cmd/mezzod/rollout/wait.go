@@ -20,6 +20,14 @@ type finalError struct{ error }
 
 func (e finalError) Unwrap() error { return e.error }
 
+// Final marks an error that Retry must not wait out.
+func Final(err error) error { return finalError{err} }
+
+// Retry calls try until it succeeds, fails for good, or has taken longer than a machine may.
+func (d *Driver) Retry(ctx context.Context, try func(context.Context) error) error {
+	return retry(ctx, d.pace.wayBack(), try)
+}
+
 func isFinal(err error) bool {
 	if refusal, answered := errors.AsType[*leader.StatusError](err); answered {
 		return refusal.Status/100 == 4 && refusal.Status != http.StatusTooManyRequests

@@ -48,6 +48,7 @@ var described = map[string]string{
 	"/plugins/reload":        "Restarts a plugin with the current configuration. Parameters: kind, name.",
 	"/plugins/version":       "Runs another version of a plugin that has a source. Parameters: kind, name, version, reason (rollout, rollback or undo).",
 	"/prometheus-targets":    "Lists the daemons for Prometheus's http_sd_configs.",
+	"/machine":               "Runs a step of `mezzo cluster upgrade`, `reboot` or `rotate`.",
 	"/quota":                 "Lists quotas (GET), sets one (POST), or removes one (DELETE /quota/ROLE).",
 	"/redirect":              "Redirects to the leading master.",
 	"/registrar(1)/registry": "Lists the entries of the registry, such as agents, quotas and weights.",

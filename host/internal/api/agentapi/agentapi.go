@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/events"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
+	"github.com/mezzo-cluster/mezzo/internal/turn"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -63,6 +64,8 @@ type Config struct {
 	// About describes the daemon.
 	About *about.Daemon
 	Log   *slog.Logger
+	// Steps is nil on a machine that was set up by hand.
+	Steps *Steps
 }
 
 // Endpoints serves the agent's endpoints. It is safe for concurrent use.
@@ -72,6 +75,7 @@ type Endpoints struct {
 	owners owners
 	// connections lets a scheduler tell whether somebody is using a container.
 	connections connections
+	stepping    turn.Lines
 }
 
 // New returns Endpoints.
@@ -99,6 +103,9 @@ func (e *Endpoints) Routes() []endpoint.Route {
 	}
 	routes = append(routes, endpoint.Route{Path: "/api/v1/events", Methods: []string{http.MethodPost}, Realm: RealmRead, Class: endpoint.ByType, Handler: e.subscribe})
 	routes = append(routes, e.volumeRoutes()...)
+	if e.Steps != nil {
+		routes = append(routes, e.machineRoute())
+	}
 	for _, c := range e.calls {
 		if c.older != nil {
 			routes = append(routes, endpoint.Route{Path: c.path, Realm: RealmRead, Handler: c.older})

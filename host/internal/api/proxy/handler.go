@@ -22,8 +22,8 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who auth.Principa
 	r = r.Clone(r.Context())
 	r.URL.Path = "/" + rest
 	switch {
-	case r.Method == http.MethodPut && r.URL.Path != "/volumes/import":
-		return endpoint.Errorf(http.StatusMethodNotAllowed, "Only /volumes/import accepts PUT")
+	case r.Method == http.MethodPut && r.URL.Path != "/volumes/import" && !strings.HasPrefix(r.URL.Path, "/machine/"):
+		return endpoint.Errorf(http.StatusMethodNotAllowed, "Only /volumes/import and /machine accept PUT")
 	case r.ContentLength == 0:
 		r.Body = nil
 	case r.Method == http.MethodPut:

@@ -31,7 +31,7 @@ import (
 const Path = "/agents"
 
 // paths matches the endpoints of agents that clients can reach. Those for executors aren't among them.
-var paths = regexp.MustCompile(`^/(api/v1(/events)?|containers|containerizer/debug|flags|forward|health|state|version|` +
+var paths = regexp.MustCompile(`^/(api/v1(/events)?|containers|containerizer/debug|flags|forward|health|state|version|machine/\w+/[\w-]+|` +
 	`(debug/pprof|files|logging|metrics|monitor|plugins|system|volumes)(/[\w.-]*)?)$`)
 
 // requestHeaders are those that agents get to see.

@@ -97,7 +97,7 @@ func AgentObject(s *master.State, id string) *auth.Agent {
 	}
 	for a := range s.RecoveredAgents() {
 		if a.ID == id {
-			return recoveredObject(a)
+			return AgentInfoObject(a.ID, a.Info())
 		}
 	}
 	_, unreachable := s.Unreachable(id)
@@ -107,14 +107,14 @@ func AgentObject(s *master.State, id string) *auth.Agent {
 	return nil
 }
 
-func recoveredObject(a *master.RecoveredAgent) *auth.Agent {
-	info := a.Info()
+// AgentInfoObject returns the object for policies of the agent with an ID and a description.
+func AgentInfoObject(id string, info *mesos.AgentInfo) *auth.Agent {
 	domain := info.GetDomain().GetFaultDomain()
 	attributes, err := wire.AttributesFromMesos(info.GetAttributes())
 	if err != nil { // always nil: the master has validated them
 		attributes = nil
 	}
 	return &auth.Agent{
-		ID: a.ID, Hostname: a.Hostname, Region: domain.GetRegion().GetName(), Zone: domain.GetZone().GetName(), Attributes: attributes,
+		ID: id, Hostname: info.GetHostname(), Region: domain.GetRegion().GetName(), Zone: domain.GetZone().GetName(), Attributes: attributes,
 	}
 }

@@ -1,0 +1,5 @@
+package follower
+
+import "os"
+
+func notifyRestart(chan<- os.Signal) {}
