@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -57,7 +58,8 @@ func (a *API) recoverer(r *http.Request) (auth.Principal, error) {
 	if !strings.HasPrefix(token, raftstore.RecoveryPrefix) {
 		return auth.Anonymous, auth.ErrNoCredentials
 	}
-	if subtle.ConstantTimeCompare([]byte(token), []byte(a.Store.RecoveryToken())) != 1 {
+	matches := func(valid string) bool { return subtle.ConstantTimeCompare([]byte(token), []byte(valid)) == 1 }
+	if !slices.ContainsFunc(a.Store.RecoveryTokens(), matches) {
 		return auth.Anonymous, endpoint.Errorf(http.StatusForbidden, "The recovery token isn't that of this cluster; use the data_dir of a running master")
 	}
 	return auth.Principal{Name: recoveryName}, nil

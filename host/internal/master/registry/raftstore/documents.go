@@ -39,16 +39,16 @@ type sharing struct {
 	mu sync.Mutex
 	// generation is the fsm's generation when its documents were last copied to the replica.
 	generation uint64
-	token      atomic.Value // the recovery token, as a string
+	tokens     atomic.Value // the recovery tokens, as a []string
 }
 
 // RecoveryFile returns the path of the file that holds the recovery token, given the registry's folder.
 func RecoveryFile(dir string) string { return filepath.Join(dir, "recovery-token") }
 
-// RecoveryToken returns the token that all masters of the cluster keep in their RecoveryFile, or "" if there is none yet.
-func (s *Store) RecoveryToken() string {
-	token, _ := s.sharing.token.Load().(string)
-	return token
+// RecoveryTokens returns a token for each of the masters' keys, or none if it's too early. The first one is in this master's RecoveryFile.
+func (s *Store) RecoveryTokens() []string {
+	tokens, _ := s.sharing.tokens.Load().([]string)
+	return tokens
 }
 
 // Write implements document.Writer. It returns replica.ErrNoLeader unless this master is the leader.
@@ -144,19 +144,26 @@ func (f *folder) setLeastVersion(version uint64) error {
 	return f.db.write(func() error { return f.db.BoltStore.SetUint64([]byte(leastVersionKey), version) })
 }
 
-// saveRecoveryToken derives the recovery token from the registry's secret and the cluster's ID, and writes it to
-// RecoveryFile. Backups don't include the cluster's ID, so the token can't be derived from a backup.
+// saveRecoveryToken derives the recovery tokens from the registry's secret, the cluster's ID and the masters' keys, and writes the first
+// to RecoveryFile. Backups don't include the cluster's ID, and a former master's disk doesn't have a key that is made later.
 func (s *Store) saveRecoveryToken(secret []byte) error {
-	if len(secret) == 0 || s.RecoveryToken() != "" {
+	if len(secret) == 0 || s.RecoveryTokens() != nil {
 		return nil
 	}
-	key, err := hkdf.Key(sha256.New, secret, []byte(s.cluster()), "mezzo recovery v1", sha256.Size)
-	if err != nil {
-		return fmt.Errorf("derive the recovery token: %w", err)
+	keys := [][]byte{nil} // a single master needs no key
+	if s.opts.Key != nil {
+		keys = s.opts.Key.TicketSecrets()
 	}
-	token, path := RecoveryPrefix+hex.EncodeToString(key), RecoveryFile(s.dir)
-	s.sharing.token.Store(token)
-	if err := atomicfile.Write(path, []byte(token+"\n"), 0o600); err != nil {
+	var tokens []string
+	for _, key := range keys {
+		derived, err := hkdf.Key(sha256.New, slices.Concat(secret, key), []byte(s.cluster()), "mezzo recovery v1", sha256.Size)
+		if err != nil {
+			return fmt.Errorf("derive the recovery token: %w", err)
+		}
+		tokens = append(tokens, RecoveryPrefix+hex.EncodeToString(derived))
+	}
+	s.sharing.tokens.Store(tokens)
+	if err := atomicfile.Write(RecoveryFile(s.dir), []byte(tokens[0]+"\n"), 0o600); err != nil {
 		return fmt.Errorf("save the recovery token: %w", err)
 	}
 	return nil

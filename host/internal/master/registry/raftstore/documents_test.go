@@ -192,9 +192,9 @@ func TestRecoveryToken(t *testing.T) {
 		for _, n := range all {
 			eventually(t, "the file has the token", func() bool {
 				text, _ := os.ReadFile(RecoveryFile(n.dir))
-				return string(text) == n.RecoveryToken()+"\n"
+				return len(text) > 0 && string(text) == n.RecoveryTokens()[0]+"\n"
 			})
-			tokens = append(tokens, n.RecoveryToken())
+			tokens = append(tokens, n.RecoveryTokens()...)
 		}
 	}
 	if tokens[0] != tokens[1] || tokens[0] == tokens[2] {
