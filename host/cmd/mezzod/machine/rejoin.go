@@ -47,8 +47,13 @@ func (m *Machine) formerAgents() (all []formerAgent) {
 	return all
 }
 
-func (f formerAgent) belongedTo(fingerprint string) bool {
-	return slices.ContainsFunc(f.cas, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, fingerprint) })
+// wasInCluster reports whether a former agent belonged to the machine's cluster, which may have had another CA then.
+func (m *Machine) wasInCluster(f formerAgent, r *record) bool {
+	present, _ := tlsconfig.ReadCAs(m.caFile(r)) // without the file, only the fingerprint counts
+	at := slices.IndexFunc(present, func(ca *x509.Certificate) bool { return clusterca.Matches(ca, r.Fingerprint) })
+	return slices.ContainsFunc(f.cas, func(ca *x509.Certificate) bool {
+		return clusterca.Matches(ca, r.Fingerprint) || at >= 0 && clusterca.Lineage(ca) == clusterca.Lineage(present[at])
+	})
 }
 
 // returnVolumes restores the local volumes that the agent used to have in this cluster. It skips volumes from other
@@ -60,7 +65,7 @@ func (m *Machine) returnVolumes(r *record) error {
 		names := strings.Join(volumeNames(folder), ", ")
 		switch {
 		case names == "":
-		case !former.belongedTo(r.Fingerprint):
+		case !m.wasInCluster(former, r):
 			m.say("These local volumes are from another cluster, so no task here gets them: %s. They stay in %s.", names, folder)
 		case hasTasksIn(former.dir):
 			return fmt.Errorf("tasks from before this machine left are still running, and may write to its local volumes (%s). "+

@@ -140,7 +140,7 @@ func (s restoring) fill(ctx context.Context, r *record) error {
 // retireFormerAgents marks this machine's former agents as gone. They will never return, so the master shouldn't wait for them.
 func (s restoring) retireFormerAgents(r *record) error {
 	for _, former := range s.formerAgents() {
-		if !former.belongedTo(r.Fingerprint) || hasTasksIn(former.dir) {
+		if !s.wasInCluster(former, r) || hasTasksIn(former.dir) {
 			continue
 		}
 		ids, _ := os.ReadDir(filepath.Join(former.dir, "slaves")) // an agent that had no task has no such folder
