@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -76,6 +77,15 @@ type Client struct {
 	mu        sync.Mutex
 	leader    *url.URL
 	announced []*url.URL
+	// newSecret takes the place of secret once it's set.
+	newSecret atomic.Pointer[string]
+}
+
+// ReplaceSecret makes further requests use a new secret, if the client signs in as the principal.
+func (c *Client) ReplaceSecret(principal, secret string) {
+	if principal == c.principal {
+		c.newSecret.Store(&secret)
+	}
 }
 
 // New returns a client without connecting. It returns an error if an address is invalid.
@@ -253,6 +263,8 @@ func (c *Client) Send(ctx context.Context, u *url.URL, req Request) (*http.Respo
 	switch {
 	case c.bearer != nil:
 		r.Header.Set("Authorization", "Bearer "+c.bearer())
+	case c.newSecret.Load() != nil:
+		r.SetBasicAuth(c.principal, *c.newSecret.Load())
 	case c.principal != "":
 		r.SetBasicAuth(c.principal, c.secret())
 	}
