@@ -203,6 +203,11 @@ var jobRoutes = []route{
 		audience: signedIn, response: "[]group.StoredJob",
 	},
 	{
+		pattern: "POST /v1/rotate", id: "rotateKeys",
+		summary:  "Replace the teams' upload keys, or restart tasks that hold the cluster's keys, and list those tasks. Only admins may",
+		audience: signedIn, request: "group.Rotation", response: "group.Holdings",
+	},
+	{
 		pattern: "GET /health", id: "getHealth", summary: "Check that this scheduler is up to date. The field leader says whether it leads",
 		audience: everybody, response: "map[string]bool",
 	},

@@ -100,6 +100,7 @@ const (
 	Launches = "launches"
 	Members  = "members"
 	Metrics  = "metrics"
+	Rotate   = "rotate"
 )
 
 // ShowsMetrics reports for each of a caller's teams whether the caller may read its metrics.
@@ -130,7 +131,7 @@ type Permit struct {
 // ForScheduler decides whether a caller may access a part of the scheduler, such as Metrics.
 func (p *Policies) ForScheduler(ctx context.Context, c Caller, membership, part string) (Permit, error) {
 	action := authorizer.ViewScheduler
-	if part == Backup || part == Audit || part == Launches { // these contain every team's private data
+	if part == Backup || part == Audit || part == Launches || part == Rotate { // these contain every team's private data
 		action = authorizer.ManageScheduler
 	}
 	o := plainObject{authorizer.FieldsOf(present(map[string]any{"part": part, "membership": membership})), Standing{Membership: membership}}
@@ -163,6 +164,8 @@ func (p Permit) record(ctx context.Context, denied string) {
 		e.Action, e.Object = "BACKUP", "all teams"
 	case Launches:
 		e.Action, e.Object = "LIST_LAUNCHES", "all teams"
+	case Rotate:
+		e.Action, e.Object = "ROTATE_KEYS", "all teams"
 	case Audit:
 		e.Action, e.Object = "SEARCH_AUDIT", "all teams"
 	}

@@ -110,6 +110,7 @@ func (s *Server) routes() map[string]http.Handler {
 		"GET /v1/backup":             s.forAdmins(access.Backup, s.onLeader(s.backup)),
 		"GET " + audit.SchedulerPath: s.forAdmins(access.Audit, s.searchAudit),
 		"GET /v1/launches":           s.forAdmins(access.Launches, s.onLeader(s.listLaunches)),
+		"POST /v1/rotate":            s.forAdmins(access.Rotate, s.onLeader(s.rotate)),
 		"GET /v1/queue":              handler(s.listQueue),
 		"GET /v1/teams":              handler(s.listTeams),
 		"GET /v1/usage":              handler(s.serveUsage),

@@ -48,7 +48,7 @@ type Monitoring struct {
 
 // withMetricsLogin mounts the secret and the CA that the monitoring team's tasks need to read the daemons' metrics.
 func (t *Team) withMetricsLogin(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
-	if t.Name != team.Monitoring || t.ID == "" || t.Monitoring == nil || l.Version.Spec.Task.Image == "" {
+	if !t.readsMetrics(&l.Version.Spec) {
 		return info
 	}
 	info.Container.Volumes = append(info.Container.Volumes, file(metricsSecretFile, secretValue([]byte(t.Monitoring.Secret))))
@@ -56,6 +56,10 @@ func (t *Team) withMetricsLogin(l placement.Launch, info *mesos.TaskInfo) *mesos
 		info.Container.Volumes = append(info.Container.Volumes, file(metricsCAFile, secretValue(t.CA)))
 	}
 	return info
+}
+
+func (t *Team) readsMetrics(s *job.Spec) bool {
+	return t.Name == team.Monitoring && t.ID != "" && t.Monitoring != nil && s.Task.Image != ""
 }
 
 // LastDay queries Prometheus for a job's metrics from the last 24 hours. m can be nil.

@@ -1,0 +1,37 @@
+package apiserver
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+	"github.com/mezzo-cluster/mezzo/internal/server/rest"
+)
+
+// rotate does the schedulers' part of `mezzo cluster rotate`.
+func (s *Server) rotate(w http.ResponseWriter, r *http.Request) error {
+	var step group.Rotation
+	if err := strictDecoder(r.Body).Decode(&step); err != nil {
+		return fmt.Errorf("%w: %w", job.ErrInvalid, err)
+	}
+	if s.lacksTeams() {
+		return errNoTeams
+	}
+	permit, _ := r.Context().Value(permitKey{}).(access.Permit)
+	permit.Record(r.Context())
+	all := group.Holdings{Holders: map[string]group.Holder{}, Secrets: map[string][]string{}}
+	for _, t := range s.Roster().Teams {
+		if err := t.Rotate(r.Context(), step); err != nil {
+			return fmt.Errorf("team %s: %w", t.Name, err)
+		}
+		maps.Copy(all.Holders, t.Holders())
+		if secrets := t.State().Secrets; len(secrets) > 0 {
+			all.Secrets[t.Name] = slices.Sorted(maps.Keys(secrets))
+		}
+	}
+	return rest.Reply(w, all, nil)
+}

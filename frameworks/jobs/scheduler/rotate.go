@@ -1,0 +1,52 @@
+package scheduler
+
+import (
+	"context"
+	"crypto/rand"
+	"slices"
+
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
+)
+
+// Holders returns the jobs whose tasks get the CA and a secret of the cluster, by TEAM/JOB. See withHeadToken and withMetricsLogin.
+func (t *Team) Holders() map[string]group.Holder {
+	state, all := t.State(), map[string]group.Holder{}
+	for _, j := range state.Jobs() {
+		var h group.Holder
+		if t.holdsKeys(j.Spec()) && j.Spec().Type == job.Service && !j.Stopped {
+			h.Missing = j.Wanted
+		}
+		for i := range state.InstancesFrom(j.Name, 0) {
+			if job.Live(i) && t.holdsKeys(&j.VersionOf(i).Spec) {
+				h.Instances = append(h.Instances, i.ID)
+			}
+			if i.Serving() && h.Missing > 0 {
+				h.Missing--
+			}
+		}
+		if len(h.Instances)+h.Missing > 0 {
+			all[t.Name+"/"+j.Name] = h
+		}
+	}
+	return all
+}
+
+func (t *Team) holdsKeys(s *job.Spec) bool { return s.IsHead() || t.readsMetrics(s) }
+
+// Rotate carries out the team's part of a step. Stored jobs have no tokens: they get them at each launch.
+func (t *Team) Rotate(ctx context.Context, step group.Rotation) error {
+	var s job.Submission
+	if step.UploadKeys {
+		s.Notes = map[string]string{job.UploadKeyNote: rand.Text()}
+	}
+	for _, h := range t.Holders() {
+		s.Kill = append(s.Kill, slices.DeleteFunc(h.Instances, func(id string) bool { return !slices.Contains(step.Restart, id) })...)
+	}
+	if len(s.Notes)+len(s.Kill) == 0 {
+		return nil
+	}
+	_, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })
+	return err
+}
