@@ -3,10 +3,9 @@ package main
 import (
 	"archive/tar"
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -55,38 +54,13 @@ func (r *release) image(w io.Writer) error {
 	return tarball.Write(tag, image, w)
 }
 
-func (r *release) rootFilesystem(w *tar.Writer) (err error) {
-	add := func(header tar.Header, data []byte) {
-		header.Size, header.ModTime = int64(len(data)), r.time
-		if err == nil {
-			err = w.WriteHeader(&header)
-		}
-		if err == nil {
-			_, err = w.Write(data)
-		}
-	}
-	for _, f := range r.files {
-		header := tar.Header{Name: f.path[1:], Mode: int64(f.mode.Perm())}
-		var data []byte
-		switch {
-		case err != nil:
-			return err
-		case f.path == programs+"/isolator-gpu", f.path == programs+"/libmesos.so": // they need the C library
-			continue
-		case f.mode.IsDir():
-			header.Typeflag = tar.TypeDir
-		case f.mode.Type() == fs.ModeSymlink:
-			header.Typeflag, header.Linkname = tar.TypeSymlink, f.source
-		default:
-			data, err = os.ReadFile(f.source)
-		}
-		add(header, data)
-	}
-	add(tar.Header{Name: "tmp", Typeflag: tar.TypeDir, Mode: 0o1777}, nil)
-	add(tar.Header{Name: "etc/passwd", Mode: 0o644}, []byte("root:x:0:0::/:\nnobody:x:65534:65534::/:\n"))
-	add(tar.Header{Name: "etc/group", Mode: 0o644}, []byte("root:x:0:\nnogroup:x:65534:\n"))
-	if err != nil {
-		return err
-	}
-	return w.Close()
+func (r *release) rootFilesystem(w *tar.Writer) error {
+	isStatic := func(f file) bool { return f.path != programs+"/isolator-gpu" && f.path != programs+"/libmesos.so" }
+	return errors.Join(
+		r.addFiles(w, isStatic),
+		r.add(w, tar.Header{Name: "tmp", Typeflag: tar.TypeDir, Mode: 0o1777}, nil),
+		r.add(w, tar.Header{Name: "etc/passwd", Mode: 0o644}, []byte("root:x:0:0::/:\nnobody:x:65534:65534::/:\n")),
+		r.add(w, tar.Header{Name: "etc/group", Mode: 0o644}, []byte("root:x:0:\nnogroup:x:65534:\n")),
+		w.Close(),
+	)
 }

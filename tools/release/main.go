@@ -1,4 +1,4 @@
-// Command release turns a folder that `make install` has filled into a deb, an rpm, a container image and a software bill of
+// Command release turns a folder that `make install` has filled into a deb, an rpm, an archive, a container image and a software bill of
 // materials, and another one into a zip for Windows. The same input always gives the same bytes. Run it with `make packages`.
 //
 // It is a module of its own, so that Mezzo doesn't depend on the packaging libraries.
@@ -83,6 +83,7 @@ func (r *release) read(root string) error {
 func (r *release) write(out string) error {
 	artifacts := map[string]func(io.Writer) error{
 		r.arch + ".deb": r.deb, r.arch + ".rpm": r.rpm, r.arch + ".image.tar": r.image, r.arch + ".cdx.json": r.billOfMaterials,
+		r.arch + ".tar.gz": r.archive,
 	}
 	if r.windows != "" {
 		artifacts["windows_amd64.zip"] = r.zip
