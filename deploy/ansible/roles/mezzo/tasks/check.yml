@@ -20,7 +20,7 @@
     quiet: true
     fail_msg: >-
       This machine was set up by hand or by the role of Mezzo 0.1.0, so this role leaves it as it is.
-      See "Clusters from the role of 0.1.0" in docs/deployment.md.
+      See "Clusters from the role of 0.1.0" in CHANGELOG.md.
 
 - name: Check that the machine is in the right group
   ansible.builtin.assert:

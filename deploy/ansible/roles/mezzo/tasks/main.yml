@@ -1,11 +1,15 @@
 - name: Check the inventory and the machine
   ansible.builtin.import_tasks: check.yml
 
+- name: Go on only with a master that follows
+  ansible.builtin.import_tasks: follower.yml
+  when: mezzo_followers_only | default(false)
+
 - name: Find out whether the cluster exists
   ansible.builtin.import_tasks: survey.yml
   when: mezzo_is_new | bool
 
-# On an upgrade, the package restarts the daemons. Tasks keep running.
+# On an upgrade, the package restarts the master and the agent. Tasks keep running.
 - name: Install the package
   ansible.builtin.import_tasks: install.yml
 

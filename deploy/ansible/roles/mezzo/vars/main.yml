@@ -22,5 +22,13 @@ mezzo_record: "{{ mezzo_inspection.stdout | from_json }}"
 # In the other states, the machine has all its files, and needs no token.
 mezzo_is_new: "{{ mezzo_record.state in ['new', 'preparing'] }}"
 
+mezzo_host: "{{ '[%s]' % mezzo_record.address if ':' in mezzo_record.address else mezzo_record.address }}"
+mezzo_master_api: "{{ mezzo_host }}:{{ mezzo_record.port }}"
+mezzo_scheduler_api: "{{ mezzo_host }}:{{ mezzo_record.port + 5 }}"
+# The machines that this run hasn't deployed.
+mezzo_left_out: >-
+  {{ (groups.mezzo_masters + groups.mezzo_agents | default([])) | map('extract', hostvars)
+  | selectattr('mezzo_result', 'undefined') | map(attribute='inventory_hostname') | unique | list }}
+
 # The variables of the role in Mezzo 0.1.0 that this one doesn't have.
 mezzo_former_variables: "{{ query('varnames', '^mezzo_(cluster|policies|principals|(master|agent)_(settings|plugins))$') }}"
