@@ -181,7 +181,7 @@ cgroup2: ## run the tests for cgroups v2, in a small virtual machine
 windows: build ## run the tests for Windows, under Wine (needs root)
 	@scripts/windows
 
-lint: ## run gofmt and buf lint, and golangci-lint, ruff and mypy on new code
+lint: ## run gofmt, buf lint and shellcheck, and golangci-lint, ruff and mypy on new code
 	@scripts/lint
 
 fmt: ## format the Go files
