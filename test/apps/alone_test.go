@@ -3,7 +3,6 @@
 package apps
 
 import (
-	_ "embed"
 	"os"
 	"path/filepath"
 	"testing"
@@ -11,12 +10,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-//go:embed testdata/alone.sh
-var aloneScript string
-
 // A member's laptop has the file mezzo, and no other program of Mezzo.
 func TestMemberNeedsOnlyMezzo(t *testing.T) {
 	shared := t.TempDir()
 	check(t, os.WriteFile(filepath.Join(shared, "web.hcl"), content(t, "../../configs/web.hcl"), 0o644))
-	lan.RunMachines(t, shared, aloneScript)
+	lan.RunMachines(t, shared, lan.Source(t, "testdata/alone.sh"))
 }

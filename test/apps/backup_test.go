@@ -81,8 +81,8 @@ func runBackups(t *testing.T, shared, script string) {
 
 func runBackupsOn(t *testing.T, machines int, shared, script string) {
 	t.Helper()
-	read := func(name string) string { return string(content(t, filepath.Join("testdata", "backups", name))) }
-	lan.RunMachines(t, shared, fmt.Sprintf("cluster %d; teams shop other", machines)+volumesPrelude+read("prelude.sh")+read(script))
+	script = lan.Source(t, "testdata/backups/prelude.sh", "testdata/backups/"+script)
+	lan.RunMachines(t, shared, fmt.Sprintf("cluster %d; teams shop other", machines)+volumesPrelude+script)
 }
 
 // A restore brings back all that a volume had, also from a folder, with small holes, when full, and into another volume.

@@ -82,7 +82,7 @@ func TestFrontDoorCertificates(t *testing.T) {
 			clients[$n]=$!
 		done
 		as shop-dev job run web.hcl --set text=two
-		eventually '! as admin ps | grep -E "web.*(KILLING|STAGING)" && [ $(as admin ps | grep -c "web.*RUNNING") = 2 ]'
+		eventually 'lacks "web.*(KILLING|STAGING)" as admin ps && [ $(as admin ps | grep -c "web.*RUNNING") = 2 ]'
 
 		# A new secret needs no new instances, and a bad one leaves the last good one.
 		self_sign second DNS:own.shop.test
@@ -102,7 +102,7 @@ func TestFrontDoorCertificates(t *testing.T) {
 
 		{ as admin job status ingress -o json; as admin job history ingress -o json; as shop-dev job status web -o json; } >shown
 		on 1 sh -c "cat $dir/logs/*" >>shown
-		if grep -a 'PRIVATE KEY' shown; then exit 1; fi`,
+		lacks 'PRIVATE KEY' cat shown`,
 		`^Certificate for shop\.test: from ACME, issued by "Pebble Intermediate CA \w+", valid until 20`,
 		`^Certificate for own\.shop\.test: from the secret tls, issued by "first", valid until 20`,
 		`^Certificate for lost\.shop\.test: none; ACME failed: .*connection refused.*port 80 must be open`,

@@ -29,7 +29,7 @@ func TestDeployFromCI(t *testing.T) {
 	for n, step := range steps {
 		cluster.Write(t, shared, step+".sh", blocks[n][1])
 	}
-	script := fmt.Sprintf("cache=%q", cache) + pebblePrelude + builderPrelude + string(content(t, "testdata/ci/pipeline.sh"))
+	script := fmt.Sprintf("cache=%q", cache) + pebblePrelude + builderPrelude + lan.Source(t, "testdata/ci/pipeline.sh")
 	t.Log(lan.RunMachines(t, shared, script,
 		`^one staging-ci-key$`, `^gaps: shop/worker$`, `^the printed command shows: no such column$`,
 		`^the client has seen: one production-ci-key,two production-ci-key,two new-key$`,

@@ -15,5 +15,5 @@ func TestComposeNetworksHold(t *testing.T) { //nolint:paralleltest // it starts 
 	shared := withRestic(t)
 	lan.ShareHAProxy(t, shared)
 	check(t, os.CopyFS(filepath.Join(shared, "project"), os.DirFS("testdata/private")))
-	lan.RunMachines(t, shared, "cluster 2; teams shop"+volumesPrelude+string(content(t, "testdata/private/check.sh")))
+	lan.RunMachines(t, shared, "cluster 2; teams shop"+volumesPrelude+lan.Source(t, "testdata/private/check.sh"))
 }

@@ -3,7 +3,6 @@
 package apps
 
 import (
-	_ "embed"
 	"flag"
 	"fmt"
 	"os"
@@ -16,9 +15,6 @@ import (
 
 var firstTree = flag.Uint64("tree", 1, "the seed of the first random tree in TestRandomTreesSurviveEveryCopy")
 
-//go:embed testdata/copies.sh
-var copiesScript string
-
 // Each tree's holes are larger than its volume, so a copy that fills them fails.
 func TestRandomTreesSurviveEveryCopy(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	trees, seeds := t.TempDir(), []uint64{*firstTree, *firstTree + 1}
@@ -27,7 +23,7 @@ func TestRandomTreesSurviveEveryCopy(t *testing.T) { //nolint:paralleltest // it
 		check(t, os.MkdirAll(folder(seed, "original"), 0o700))
 		check(t, filetree.Generate(folder(seed, "original"), seed, 200))
 	}
-	lan.RunMachines(t, withRestic(t), fmt.Sprintf("trees=%q; cluster 2; teams shop", trees)+volumesPrelude+copiesScript)
+	lan.RunMachines(t, withRestic(t), fmt.Sprintf("trees=%q; cluster 2; teams shop", trees)+volumesPrelude+lan.Source(t, "testdata/copies.sh"))
 	for _, seed := range seeds {
 		for _, step := range []string{"move", "export", "import", "restore"} {
 			if err := filetree.Compare(folder(seed, "original"), folder(seed, step)); err != nil {
@@ -37,11 +33,8 @@ func TestRandomTreesSurviveEveryCopy(t *testing.T) { //nolint:paralleltest // it
 	}
 }
 
-//go:embed testdata/cutoff.sh
-var cutOffScript string
-
 func TestCopiesFailWithoutTheirPeer(t *testing.T) { //nolint:paralleltest // it starts many daemons
-	lan.RunMachines(t, t.TempDir(), "cluster 2; teams shop"+volumesPrelude+notesJob+cutOffScript,
+	lan.RunMachines(t, t.TempDir(), "cluster 2; teams shop"+volumesPrelude+notesJob+lan.Source(t, "testdata/cutoff.sh"),
 		`export of shop_notes broke off: no answer for 30s`,
 		`^copy shop_notes to m1: (no answer for 30s$|The master can't reach agent)`) // the master may be the first to give up
 }

@@ -19,7 +19,7 @@ var (
 // BenchmarkCopies reports how long a member waits for each command that copies a volume. Each round has a new cluster.
 func BenchmarkCopies(b *testing.B) {
 	script := fmt.Sprintf("cluster 2; teams shop\nfiles=%d kib=%d\n%s%s%s", *copyFiles, *copyKiB, volumesPrelude,
-		content(b, "testdata/backups/prelude.sh"), content(b, "testdata/backups/times.sh"))
+		lan.Source(b, "testdata/backups/prelude.sh"), lan.Source(b, "testdata/backups/times.sh"))
 	reportTimes(b, func() string { return lan.RunMachines(b, withRestic(b), script, "took import") })
 }
 

@@ -95,7 +95,9 @@ func TestEtcdIsOneJob(t *testing.T) { //nolint:paralleltest // it starts many da
 		for name in 0.etcd 0.etcd.shop.mezzo tasks.etcd $hostname; do client busybox nslookup -type=a $name | grep -x "Address: $address"; done
 		client busybox nslookup $address | grep 'name ='
 		for name in $address $hostname $hostname.shop.mezzo; do
-			as other-dev exec client -- busybox nslookup $name | { ! grep -E "name =|Address: $address"; }
+			as other-dev exec client -- busybox sh -c "busybox nslookup $name 2>&1 || true" >answer
+			grep "server can't find" answer
+			lacks "name =|Address: $address" cat answer
 		done
 
 		# The watcher counts the members that listen.

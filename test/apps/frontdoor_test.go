@@ -128,7 +128,7 @@ func TestFrontDoor(t *testing.T) {
 
 		before=$(instances)
 		as shop-dev job run web.hcl --set text=one
-		eventually 'get && ! get first.test'
+		eventually 'get && refused "returned error: 404" get first.test'
 		[ $before = $(instances) ]
 		refused 'shop.test/ belongs to another team' as other-dev job run web.hcl --set text=one --set host=SHOP.test.
 		as other-dev job run web.hcl --set text=other --set host=first.test

@@ -13,5 +13,5 @@ import (
 func TestNewVolumesGetTheInstancesFiles(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	shared := t.TempDir()
 	saveDebianImage(t, shared, "rows", v1.Config{Volumes: map[string]struct{}{"/rows": {}}})
-	lan.RunMachines(t, shared, "cluster 2; teams shop\n"+string(content(t, "testdata/handover.sh")), `^All files have stayed`)
+	lan.RunMachines(t, shared, "cluster 2; teams shop\n"+lan.Source(t, "testdata/handover.sh"), `^All files have stayed`)
 }

@@ -3,7 +3,6 @@
 package apps
 
 import (
-	_ "embed"
 	"io/fs"
 	"maps"
 	"os"
@@ -17,9 +16,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
-
-//go:embed testdata/home.sh
-var homeScript string
 
 // A member uses ssh, ssh-agent and Git in workspaces of several kinds of images, across a stop.
 func TestWorkspaceIsAHome(t *testing.T) {
@@ -62,5 +58,5 @@ func TestWorkspaceIsAHome(t *testing.T) {
 	save("server", v1.Config{Entrypoint: []string{"serve"}}, map[string]string{"bin/serve": "#!/bin/sh\nexec nc -l -p 8888 2>/tmp/said"})
 	save("stuck", v1.Config{Entrypoint: []string{"work"}}, map[string]string{"bin/work": "#!/bin/sh\nsleep 12345; exit"})
 	check(t, os.WriteFile(filepath.Join(shared, "mezzo-sshd"), content(t, filepath.Join(cluster.Suite.Bin, "mezzo-sshd")), 0o600))
-	lan.RunMachines(t, shared, sshPrelude+homeScript)
+	lan.RunMachines(t, shared, sshPrelude+lan.Source(t, "testdata/home.sh"))
 }

@@ -34,6 +34,7 @@ app() {
 }
 # server N NAME prints the process of such a job on a machine, and inside N NAME COMMAND runs a machine's program in its network.
 server() { on $1 pgrep -of "^busybox httpd .* -r $2\$"; }
+no_server() { lacks "^busybox httpd .* -r $2\$" on $1 ps -eww -o args=; }
 inside() { on $1 nsenter --target $(server $1 $2) --net "${@:3}"; }
 # lookup CLIENT NAME and fetch CLIENT ADDRESS are for a client on m1.
 lookup() { inside 1 $1 busybox nslookup -type=a $2 127.0.0.11 | sed -n 's/^Address: \(10\.64\.[0-9.]*\)$/\1/p' | grep .; }
@@ -75,7 +76,7 @@ func TestNginxKeepsItsUpstream(t *testing.T) {
 			(until [ -e enough ]; do ask 2>&1 || true; sleep 0.05; done >answers) &
 			local client=$!
 			"$@"
-			eventually "[ \$(as admin ps | grep -c 'app.*RUNNING') = 1 ] && server $to app && ! server $((3 - to)) app"
+			eventually "[ \$(as admin ps | grep -c 'app.*RUNNING') = 1 ] && server $to app && no_server $((3 - to)) app"
 			touch enough; wait $client; rm enough
 			ask >>answers
 			echo "answers during ${*:3:2}:" $(uniq answers)
@@ -88,7 +89,7 @@ func TestNginxKeepsItsUpstream(t *testing.T) {
 
 		old=$(server $there app)
 		on $there kill -KILL $old
-		eventually "! on $there kill -0 $old"
+		eventually "lacks '^ *$old$' on $there ps -e -o pid="
 		eventually 'ask | grep -x two'
 		on $here kill -0 $nginx`,
 		`^answers during agent drain: one$`, `^answers during job run: one two$`)
@@ -111,7 +112,7 @@ func TestAddressesLastForTwoTeams(t *testing.T) {
 		replace() {
 			local old=$(server 1 api)
 			on 1 kill -KILL $old
-			eventually "! on 1 kill -0 $old"
+			eventually "lacks '^ *$old$' on 1 ps -e -o pid="
 			eventually "fetch web $api && fetch report $api"
 		}
 		replace

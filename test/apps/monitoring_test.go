@@ -155,7 +155,7 @@ func TestInstallMonitoring(t *testing.T) {
 		for port in 9090 9093; do
 			refused 'refused' as shop-dev exec store/web -- busybox timeout 10 busybox wget -qO- http://$address:$port/-/ready
 		done
-		refused . as shop-dev forward --until-input-ends --team mezzo-monitoring monitoring 0:9090 </dev/null
+		refused 'member|may not' as shop-dev forward --until-input-ends --team mezzo-monitoring monitoring 0:9090 </dev/null
 		refused 'member' as shop-dev job status --team mezzo-monitoring monitoring
 		key=$(on 1 sed -n 's/^cluster_key_file *= *"\(.*\)"/\1/p' $dir/jobs.hcl)
 		on 1 sh -c "cd $dir; cat $key" | python3 -c 'import hmac, sys

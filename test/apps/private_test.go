@@ -12,7 +12,7 @@ import (
 func TestNothingIsMoreOpenThanAsked(t *testing.T) {
 	shared := t.TempDir()
 	saveHAProxyImage(t, shared)
-	lan.RunMachines(t, shared, string(content(t, "testdata/private.sh")),
+	lan.RunMachines(t, shared, lan.Source(t, "testdata/private.sh"),
 		`^admin: hello$`, `without the address 192\.168\.7\.8`, `^by name: hello$`, `^through the proxy: hello$`,
 		`^with the password: hello$`, `^the package: Hello from Mezzo$`)
 }

@@ -14,6 +14,6 @@ var releaseServices = flag.Int("services", 3, "how many services BenchmarkReleas
 
 // BenchmarkReleases reports how long a member waits for each command that deploys a project. Each round has a new cluster.
 func BenchmarkReleases(b *testing.B) {
-	script := fmt.Sprintf("cluster 2; teams shop\nservices=%d\n%s", *releaseServices, content(b, "testdata/releases/times.sh"))
+	script := fmt.Sprintf("cluster 2; teams shop\nservices=%d\n%s", *releaseServices, lan.Source(b, "testdata/releases/times.sh"))
 	reportTimes(b, func() string { return lan.RunMachines(b, b.TempDir(), script, "took rollback") })
 }

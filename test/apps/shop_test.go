@@ -153,7 +153,7 @@ before=$(instances; tunnels)
 on 2 sh -c 'kill -KILL $(pgrep ^isolator-clus)'
 visit
 crash 1; crash 2; signal 3 TERM
-for n in 1 2 3; do eventually "! on $n pgrep -r R,S,D '^(isolator-clus|hook-cluster|mezzod)'"; done
+for n in 1 2 3; do eventually "lacks '^[RSD] (isolator-clus|hook-cluster|mezzod)' on $n ps -e -o s=,comm="; done
 visit
 echo the containers talk without daemons
 start_all

@@ -109,7 +109,7 @@ echo == a stopped workspace starts, without a word about its host key
 alice mezzo workspace stop
 alice ssh $h 'cat "by scp/author"' </dev/null 2>restart | sed 's/^/kept by /'
 cat restart
-if grep -iE 'warning|key' restart; then exit 1; fi
+lacks 'warning|key' tr A-Z a-z <restart
 `
 
 func TestWorkspacesOverSSH(t *testing.T) {

@@ -80,10 +80,10 @@ func TestTCPRoute(t *testing.T) {
 		ask 'SHUTDOWN NOSAVE' || true
 		eventually 'as shop-dev job status redis -o json | jq -e .last_failure && pong'
 		as shop-dev job run redis.hcl --set on=m1
-		eventually '! as shop-dev ps | grep "redis.* m2" && pong'
+		eventually 'lacks "redis.* m2" as shop-dev ps && pong'
 
 		give '' '"6379-6381"'
-		eventually '! pong'
+		eventually 'pong 6380 && ! pong' # the front door still works
 		as shop-dev job status redis
 		as other-dev job run redis.hcl
 		eventually pong

@@ -55,7 +55,7 @@ only_on() {
 	"${@:2}"
 	for n in ${!first[@]}; do [ $n = $1 ] || as admin agent reactivate m$n >/dev/null; done
 }
-stored() { on $1 ls $dir/agent/plugins/volume-local/volumes | xargs; }
+stored() { local names; names=$(on $1 ls $dir/agent/plugins/volume-local/volumes) && echo $names; }
 `
 
 // PostgreSQL is backed up, moved, and restored after its machine is destroyed, all while a client keeps writing.
@@ -186,7 +186,7 @@ sum=$(in_notes 'busybox md5sum /data/bulk')
 intact() {
 	eventually "[ \$(host notes) = $1 ] && [ \"\$(in_notes 'busybox cat /data/note')\" = $2 ]"
 	[ "$(in_notes 'busybox md5sum /data/bulk')" = "$sum" ]
-	eventually '! { stored 1; stored 2; } 2>/dev/null | grep tmp-'
+	eventually 'lacks /volumes/.*tmp- find disk[12]/machine/agent/plugins/volume-local -maxdepth 2'
 }
 `
 
@@ -208,7 +208,7 @@ func TestFailedBackupsAndRestores(t *testing.T) { //nolint:paralleltest // it st
 		curl -fsS --cacert ca.pem -u admin:$(cat admin) https://10.7.0.1:5055/metrics | grep 'backup.*shop_notes'
 		repository rest:http://user:hunter2@10.7.0.254:8001/shop any
 		refused 'refused|answer' dev job volume backup shop_notes
-		dev job status notes | { ! grep hunter2; }
+		lacks hunter2 dev job status notes
 		refused RESTIC_PASSWORD eval 'echo RESTIC_REPOSITORY=/srv | dev job secret set backups'
 		repository rest:http://10.7.0.254:8000/shop 'pa$s word'
 		refused 'no backup 0123abcd' dev job volume restore shop_notes --snapshot 0123abcd
@@ -238,7 +238,7 @@ func TestFailedBackupsAndRestores(t *testing.T) { //nolint:paralleltest // it st
 		intact m2 second
 
 		dev job volume backup shop_notes
-		dev job status notes | { ! grep 'backup failed'; }
+		lacks 'backup failed' dev job status notes
 		dev job volume restore shop_notes --snapshot $good
 		intact m2 first
 		retired=$(dev job volume list -o json | jq -er '.[] | select(.state == "retired").name')
@@ -253,7 +253,7 @@ func TestFailedBackupsAndRestores(t *testing.T) { //nolint:paralleltest // it st
 		dev job volume backup shop_notes
 		dev job stop --purge notes
 		dev job volume delete shop_notes --yes
-		eventually '[ -z "$(stored 2)" ]'
+		eventually 'lacks . stored 2'
 		only_on 2 notes $'schedule = "@every 2s"\nkeep = 1'
 		eventually 'dev job status notes | grep "backups of an earlier volume"'
 		notes
@@ -308,7 +308,7 @@ func TestFailedMovesAndImports(t *testing.T) { //nolint:paralleltest // it start
 		echo a copy that the scheduler has not made
 		refused 'm1 has no volume' dev job volume adopt shop_notes --to m1
 		dev job stop notes
-		eventually "! on 2 grep -q /shop_notes /proc/mounts"
+		eventually 'lacks /shop_notes on 2 cat /proc/mounts'
 		cp --sparse=always disk2/machine/agent/plugins/volume-local/volumes/shop_notes disk1/machine/agent/plugins/volume-local/volumes/
 		dev job volume adopt shop_notes --to m1
 		notes
@@ -350,13 +350,13 @@ func TestComposeKeepsAnonymousVolumes(t *testing.T) { //nolint:paralleltest // i
 		up v2
 		has 'v1 v1 v2 v2'
 		dev job stop --purge app/
-		eventually '[ -z "$(stored 2)" ]'
+		eventually 'lacks . stored 2'
 		only_on 2 up v3
 		has v3
 
 		on 2 mezzo cluster leave --dir $dir --yes >/dev/null
 		eventually 'dev job status app/db | grep "mezzo job abandon app/db m2"'
-		[ -z "$(stored 1)" ]
+		lacks . stored 1
 		dev job abandon app/db m2
 		eventually '[ $(host app/db) = m1 ]'
 		has v3

@@ -95,7 +95,7 @@ eventually 'as alice job volume list | grep workspace-of-alice.retired'
 refused 'add --yes' as alice workspace delete
 as alice workspace delete --yes
 refused 'no workspace' as alice workspace start
-eventually '! as olga job volume list | grep workspace-of-alice'
+eventually 'lacks workspace-of-alice as olga job volume list'
 shell alice 'echo "the new home has [$(ls | grep kept)]"' $small
 
 echo == a person is removed
@@ -104,9 +104,9 @@ removed=$!
 eventually "listed '^bob .*running' && shell bob 'ls connected'"
 lab '["alice"]' 8h
 wait $removed || true
-refused . shell bob true
+refused 'team' shell bob true
 as olga workspace delete bob --yes
-eventually '! as olga job volume list | grep workspace-of-bob'
+eventually 'lacks workspace-of-bob as olga job volume list'
 `
 
 // A workspace keeps its home folder when connections drop, when it stops, and while its machine is away. Only its owner can use it.

@@ -75,7 +75,8 @@ func TestMigratedCluster(t *testing.T) {
 			t.Errorf("%s: %s", x, r)
 		}
 	}
-	if own, other := c.MezzoAs(web, "ps", "--all"), c.Mezzo("ps", "--all"); !strings.Contains(own.Stdout, "payroll") || strings.Contains(other.Stdout, "payroll") {
+	own, other := c.MezzoAs(web, "ps", "--all"), c.Mezzo("ps", "--all")
+	if !strings.Contains(own.Stdout, "payroll") || other.Status != 0 || strings.Contains(other.Stdout, "payroll") {
 		t.Errorf("web sees %s\nthe operator sees %s", own, other)
 	}
 	for _, x := range []quotaExchange{

@@ -83,7 +83,7 @@ func TestJobsWaitForTheTeamsBudget(t *testing.T) {
 	})
 	t.Log(says(t, s.as("bob", "queue"), 0, spent))
 	s.awaitTasks("bob", "late", 0)
-	if other := s.as("auditor", "usage"); strings.Contains(other.Stdout, "Budget") {
+	if other := s.as("auditor", "usage"); other.Status != 0 || strings.Contains(other.Stdout, "Budget") {
 		t.Errorf("an outsider sees the budget: %s", other)
 	}
 

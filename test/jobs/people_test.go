@@ -72,10 +72,13 @@ func TestWhatATeamsPeopleMayDo(t *testing.T) {
 	says(t, s.as("bob", "job", "status"), 0, "site")
 	says(t, s.as("bob", "exec", task, "--", "true"), 125, "only a team's members may run commands")
 	says(t, s.as("bob", "job", "scale", "site", "2"), 1, "don't let bob")
-	for _, command := range [][]string{{"logs", "--file", "password", task}, {"inspect", task}, {"job", "secret", "list"}} {
-		if r := s.as("bob", command...); strings.Contains(r.Stdout, "hunter2") || command[0] == "job" && strings.Contains(r.Stdout, "password") {
-			t.Errorf("a viewer sees the secret: %s", r)
+	for _, command := range [][]string{{"logs", "--file", "password", task}, {"inspect", task}} {
+		if out := says(t, s.as("bob", command...), 0); strings.Contains(out, "hunter2") {
+			t.Errorf("a viewer sees the secret: %s", out)
 		}
+	}
+	if out := says(t, s.as("bob", "job", "secret", "list"), 1, "may not list the secrets"); strings.Contains(out, "password") {
+		t.Errorf("a viewer sees the secret's name: %s", out)
 	}
 
 	says(t, s.as("old", "kill", task), 0)

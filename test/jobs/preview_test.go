@@ -150,7 +150,7 @@ func TestExecOnce(t *testing.T) {
 		t.Errorf("got %q and %s", first+string(rest), child.ProcessState)
 	}
 	cluster.Eventually(t, "no job is left", func() error {
-		if r := s.as("alice", "job", "status"); strings.Contains(r.Stdout, "once") {
+		if r := s.as("alice", "job", "status"); r.Status != 0 || strings.Contains(r.Stdout, "once") {
 			return fmt.Errorf("got %s", r)
 		}
 		return nil

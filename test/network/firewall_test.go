@@ -42,7 +42,7 @@ func TestMachinesThatRejectEverything(t *testing.T) {
 		echo "addresses that MPI would offer: $(on 2 ip -4 -o address | awk '{print $4}' | xargs)"
 
 		on 2 mezzo cluster leave --dir $dir --yes
-		eventually '[ -z "$(on 2 sh -c "$traces")" ]'
+		eventually 'lacks . on 2 sh -c "$traces"'
 		echo "left: $(on 2 iptables -S FORWARD | xargs)"`,
 		`^master: warning.*TCP port 5050,5052,5053$`, `^jobs: warning.*TCP port 5055,5056 and UDP port 5055$`,
 		`^On this machine, iptables blocks UDP port 5054 and containers`, `^hello from m2$`,

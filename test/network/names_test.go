@@ -75,7 +75,10 @@ func TestNamesOfJobs(t *testing.T) {
 		  type = "batch"
 		  task {
 		    networks = ["bridge"]
-		    command  = "until getent hosts $${MESOS_TASK_ID##*.}.first.default.mezzo >got; do :; done; grep -w $(hostname -i) got && ! env | grep MEZZO_DNS"
+		    command  = <<-EOF
+		      until getent hosts $${MESOS_TASK_ID##*.}.first.default.mezzo >got; do :; done
+		      grep -w $(hostname -i) got && [ "$${MEZZO_DNS-unset}" = unset ]
+		    EOF
 		  }
 		}
 		END
@@ -181,7 +184,7 @@ func TestNamesInOtherRuntimes(t *testing.T) {
 				expect $task bridge $bridged
 				expect $task bridge.default.mezzo $bridged
 				[[ -e /proc/$(process $task)/root/.mezzo-first ]] # only isolator-oci mounts that
-				if grep -q MEZZO_DNS /proc/$(process $task)/environ; then exit 1; fi
+				lacks MEZZO_DNS tr '\0' '\n' </proc/$(process $task)/environ
 			done
 		}
 		names

@@ -3,7 +3,6 @@
 package network
 
 import (
-	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -104,9 +103,6 @@ func TestPrivateNetworksHold(t *testing.T) { //nolint:paralleltest // it looks a
 	expect("next-app", "back/internal,front", "open", "open", "outside", "outside")
 }
 
-//go:embed testdata/project.sh
-var projectScript string
-
 // BenchmarkProject compares a TCP connection between two services of a Compose project with the same under another release, whose
 // programs are in MEZZO_RELEASE_BIN. Each iteration measures both once, so use about -benchtime 21x.
 func BenchmarkProject(b *testing.B) {
@@ -117,7 +113,8 @@ func BenchmarkProject(b *testing.B) {
 	for b.Loop() {
 		rounds++
 	}
-	out := lan.RunMachines(b, b.TempDir(), fmt.Sprintf("rounds=%d release=%q\n%s", min(rounds, 90), release, projectScript))
+	variables := fmt.Sprintf("rounds=%d release=%q", min(rounds, 90), release)
+	out := lan.RunMachines(b, b.TempDir(), variables+lan.Source(b, "testdata/project.sh"))
 	figures := map[string][]float64{}
 	for _, match := range regexp.MustCompile(`(?m)^(near|far) ([\d.]+) ([\d.]+)$`).FindAllStringSubmatch(out, -1) {
 		today, _ := strconv.ParseFloat(match[2], 64)

@@ -40,7 +40,8 @@ func TestPublishedPortsLast(t *testing.T) {
 		clients() { as $1 job status app/client -o json | jq -er '.instances[] | select(.ready) | .id'; }
 		eventually '[ $(clients lab-dev | wc -l) = 2 ]'
 		for team in shop lab; do
-			echo $team gets $(for id in $(clients $team-dev); do as $team-dev exec $id -- busybox wget -qO- $address || echo nothing; done)
+			fetch="busybox wget -qO- $address || echo nothing"
+			echo $team gets $(for id in $(clients $team-dev); do as $team-dev exec $id -- sh -c "$fetch"; done)
 		done`,
 		`^shop gets two two$`, `^lab gets nothing nothing$`)
 }

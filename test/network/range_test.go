@@ -79,7 +79,7 @@ func TestMachinesGetTheNetwork(t *testing.T) {
 		as admin run --network cluster --constraint hostname=m3 -- hostname -i
 		echo "member: $(on 3 sh -c "$traces" | xargs)"
 		on 3 mezzo cluster leave --dir $dir --yes
-		eventually '[ -z "$(on 3 sh -c "$traces")" ]'
+		eventually 'lacks . on 3 sh -c "$traces"'
 		on 4 mezzo cluster leave --dir /var/lib/mine --yes
 
 		echo a cluster without the network

@@ -39,7 +39,7 @@ func TestNewTeamStaysOffTheMachinesNetwork(t *testing.T) {
 		refused "$line" as shop run --role shop --user nobody -- true
 
 		allow shop host
-		eventually "run shop-dev allowed 'networks = [\"host\"]' || ! as shop-dev job stop --purge allowed"
+		eventually "run shop-dev allowed 'networks = [\"host\"]' || { as shop-dev job stop --purge allowed; false; }"
 		run shop-dev later
 		echo "later: $(as shop-dev logs later)"
 		look='busybox ip -4 address'

@@ -23,7 +23,7 @@ cp -r %q/. /usr/local/sdk
 chmod -R a+rX /usr/local/sdk
 export PATH=/usr/local/bin:$PATH PYTHONDONTWRITEBYTECODE=1 RAY_USAGE_STATS_ENABLED=0
 ip route add 8.8.8.8/32 dev lan
-[ -z "$(ip route show default)" ]
+lacks . ip route show default
 
 # python_as USER ARGUMENTS runs Python with the SDK, outside the cluster, as admin or as a team's member.
 python_as() {

@@ -52,7 +52,7 @@ func TestPoolTutorial(t *testing.T) {
 		terminal vision-dev 7
 		terminal climate-dev 8
 		terminal vision-dev 9
-		eventually '! pgrep -x raylet && ! pgrep -f "/dask_node[.]py"'`,
+		eventually 'lacks ^raylet$ ps -e -o comm= && lacks "/dask_node[.]py" ps -eww -o args='`,
 		`^vision lends up to cpus:3, and has lent cpus:3`, `^model 2 is trained$`,
 		`(?s)^workers: 6$.*^workers: 3$.*^total: 179700$`))
 }

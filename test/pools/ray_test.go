@@ -59,7 +59,7 @@ from mezzo_framework.workers import Workers
 w = Workers(Client(), 'ray/worker').list()
 assert $1, w"
 }
-no_raylets() { ! pgrep -x raylet; }
+no_raylets() { lacks '^raylet$' ps -e -o comm=; }
 # kill_raylet ID kills the raylet of a worker, or of the head.
 kill_raylet() {
 	local pid

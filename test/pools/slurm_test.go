@@ -37,7 +37,7 @@ submit() { s sbatch --parsable "$@"; }
 job_is() { eventually "s squeue -h -t all -j $1 -o %T | grep -x -e $2 -e FAILED" && grep -qx $2 attempt; }
 nodes() { s sinfo -h -N -o %N | { grep node || true; }; }
 no_workers() {
-	eventually "red job status >jobs && ! grep -v stopped jobs | grep dispatch- && red ps >tasks && ! grep 'dispatch-.*RUNNING' tasks"
+	eventually "red job status >jobs && lacks dispatch- sed /stopped/d jobs && lacks 'dispatch-.*RUNNING' red ps"
 }
 explain() { s squeue; s sinfo -N; s sinfo -R; red job status; red logs --stderr $head | tail -n 60; red logs --stderr ${head%head}worker | tail -n 60; tail work/*; }
 `
@@ -73,7 +73,7 @@ func TestSlurm(t *testing.T) {
 		submit --dependency afterok:$held --wrap true
 		sleep 3
 		red job status >jobs
-		[ -z "$(sed -n '/stopped/d; /dispatch-/p' jobs)" ]
+		lacks dispatch- sed /stopped/d jobs
 		s scancel --me
 
 		array=$(submit --array 1-9 --wrap 'sleep 2; echo $((SLURM_ARRAY_TASK_ID * SLURM_ARRAY_TASK_ID)) $SLURMD_NODENAME')
@@ -85,7 +85,7 @@ func TestSlurm(t *testing.T) {
 		job_is $wide COMPLETED
 		echo "nodes of the wide job: $(sort -u work/slurm-$wide.out | grep -c ^node)"
 		no_workers
-		[ -z "$(nodes)" ]
+		lacks '^node' s sinfo -h -N -o %N
 
 		install_slurm --set shared=/mnt/tmp/work
 		s srun python3 -c 'print("fits:", len(b"x" * (300 << 20)) >> 20)'
@@ -102,7 +102,7 @@ func TestSlurm(t *testing.T) {
 		last=$(submit --wrap 'trap "echo saved >>last; exit" TERM; echo started >>last; [ $SLURM_RESTART_COUNT ] || sleep 300 & wait')
 		eventually '[ -s work/last ]'
 		red job stop slurm/head
-		eventually "! { on 1 pgrep -x 'slurmd|munged|slurmctld' || on 2 pgrep -x 'slurmd|munged|slurmctld'; }"
+		eventually "lacks '^(slurmd|munged|slurmctld)$' ps -e -o comm="
 		install_slurm --set shared=/mnt/tmp/work
 		job_is $last COMPLETED
 		echo last job: $(cat work/last)
@@ -188,7 +188,7 @@ func TestSlurmFaults(t *testing.T) {
 		[ "$(grep -c started work/b.log)" = 1 ]
 
 		red job stop slurm/head
-		eventually "! { on 1 pgrep -x slurmd || on 2 pgrep -x slurmd; }"
+		eventually 'lacks "^slurmd$" ps -e -o comm='
 		as admin quota set blue --guarantee cpus:3 --lend cpus:3 --notice 20s
 		install_slurm --set shared=/mnt/tmp/work --set idle_timeout=600
 		c=$(submit /mnt/tmp/work/job c)
@@ -204,7 +204,7 @@ func TestSlurmFaults(t *testing.T) {
 		[ "$(cat work/c.log)" = 'c started, restarts: 0' ]
 		owner 3
 		job_is $c PENDING
-		[ -z "$(nodes)" ]
+		lacks '^node' s sinfo -h -N -o %N
 		as blue-dev job stop owner
 		started c 1
 		finish c $c

@@ -109,7 +109,7 @@ func TestMachineWithNewAddress(t *testing.T) {
 		echo the address changes while the agent runs
 		move 10.9.0.7
 		await '[[ $(endpoints) = 10.9.0.7 ]]'
-		await '! mezzo job status web | grep -F 10.9.0.2' # until the scheduler's own check passes again
+		await 'lacks 10[.]9[.]0[.]2 mezzo job status web' # until the scheduler's own check passes again
 		[[ $(starts) = 1 ]]
 
 		echo the machine reboots

@@ -58,7 +58,7 @@ func TestTeamFillsTheDisk(t *testing.T) { //nolint:paralleltest // it starts man
 		# The disk is full of something else.
 		eventually '[ $(free_mb) -gt 200 ]'
 		on 1 mezzo job stop --team lab modest
-		eventually '! on 1 pgrep -f "^sleep 1002$"'
+		eventually 'lacks "^sleep 1002$" on 1 ps -eww -o args='
 		on 1 fallocate -l $(($(free_mb) - 6))M /var/lib/photos
 		eventually '[ $(free_mb) -gt 20 ]' # the sandbox of modest
 		on 1 mezzo run -- 'sleep 2; echo hello'`,

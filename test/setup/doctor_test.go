@@ -66,7 +66,7 @@ func TestShellEndsWhenItsUserLeavesTheTeam(t *testing.T) {
 		as dave exec db -- sleep 1002 >/dev/null 2>&1 &
 		eventually '[ $(on 1 pgrep -fc "^sleep 100[12]$") = 2 ]'
 		members '["alice"]'
-		eventually '! on 1 pgrep -f "^sleep 1002$"'
+		eventually 'lacks "^sleep 1002$" on 1 ps -eww -o args='
 		sleep 2
 		echo "left: $(on 1 pgrep -fa '^sleep 100[12]$')"`,
 		`^left: \d+ sleep 1001$`)

@@ -22,7 +22,7 @@ unplug() {
 	ip link delete to$1
 	kill -KILL ${first[$1]}
 	wait ${command[$1]} || true
-	eventually "! losetup -j image$1 | grep ."
+	eventually "lacks . losetup -j image$1"
 }
 `
 
@@ -49,7 +49,7 @@ func TestClusterPowerLoss(t *testing.T) { //nolint:paralleltest // it starts man
 		on 1 mezzo master list
 		eventually '[ $(on 1 mezzo agents | grep -c "m[12]") = 2 ]'
 		on 1 mezzo run -- 'echo it works'
-		if grep 'is empty' log1 log2; then exit 1; fi`,
+		lacks 'is empty' cat log1 log2`,
 		`m1 lost .*preparing`, `m1 lost .*starting`, `m2 lost .*preparing`, `m2 lost .*starting`, `2 of 2 healthy`, `^it works$`)
 }
 

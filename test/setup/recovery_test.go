@@ -3,19 +3,11 @@
 package setup
 
 import (
-	_ "embed"
 	"fmt"
 	"path/filepath"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/lan"
-)
-
-var (
-	//go:embed testdata/replace-masters.sh
-	replaceMasters string
-	//go:embed testdata/locked-out.sh
-	lockedOut string
 )
 
 // A task keeps resolving names, and a head keeps reaching the API, although no master of the time of their launch is left.
@@ -25,10 +17,11 @@ func TestTasksOutliveAllMasters(t *testing.T) { //nolint:paralleltest // it star
 		t.Fatal(err)
 	}
 	prelude := fmt.Sprintf("%s\nPYTHON_SDK=%q\ncluster 2%s", restorePrelude, sdk, lan.AskingPrelude)
-	lan.RunMachines(t, t.TempDir(), prelude+replaceMasters, `^both masters were replaced$`)
+	lan.RunMachines(t, t.TempDir(), prelude+lan.Source(t, "testdata/replace-masters.sh"), `^both masters were replaced$`)
 }
 
 // A machine starts over as a new agent, in both ways that docs/maintenance.md describes. Its job gets its volume again.
 func TestLockedOutMachineJoinsAgain(t *testing.T) { //nolint:paralleltest // it starts many daemons
-	lan.RunMachines(t, t.TempDir(), "cluster 2\n"+lockedOut, `^the locked-out machine is back$`, `^the gone machine is back$`)
+	lan.RunMachines(t, t.TempDir(), "cluster 2\n"+lan.Source(t, "testdata/locked-out.sh"),
+		`^the locked-out machine is back$`, `^the gone machine is back$`)
 }

@@ -69,7 +69,7 @@ func TestClusterRestoredElsewhere(t *testing.T) {
 		as admin cluster backup cluster.backup
 		on 1 cat $dir/cluster.key >key
 		gzip -dc cluster.backup >content
-		if grep -aE 'secret-text|uploaded-text|shop-dev|"secret"|reader' content; then exit 1; fi
+		lacks 'secret-text|uploaded-text|shop-dev|"secret"|reader' tr '\0' '\n' <content
 		site late 2 'image = "box"' | as shop-dev job run -
 		as shop-dev job restart writer
 		power_on 7
@@ -82,7 +82,7 @@ func TestClusterRestoredElsewhere(t *testing.T) {
 		refused 'still works' on 2 mezzo cluster follow 10.7.0.5 --dir $dir --foreground
 		power_off 1; power_off 4
 		leader=5
-		eventually '! curl -fsLk -m 5 https://10.7.0.3:5050/agent-listener'
+		eventually 'refused "^curl: .(7|22|28)" curl -fsSLk -m 5 https://10.7.0.3:5050/agent-listener'
 		serve 2 follow 10.7.0.5
 		on 2 grep -q /mnt/tmp/shared $dir/agent.hcl
 
@@ -103,7 +103,7 @@ func TestClusterRestoredElsewhere(t *testing.T) {
 		echo "the volume has $(as shop-dev exec db -- busybox cat /data/row)"
 		eventually 'as shop-dev exec writer -- sed -n 3p data/starts | grep .'
 		echo "the next writer was $(cat attempt)"
-		eventually '! on 7 pgrep -f "^busybox httpd"'
+		eventually 'lacks "^busybox httpd" on 7 ps -eww -o args='
 		as shop-dev job run newcomer.hcl
 		eventually '[ "$(get web newcomer)" = newcomer ]'
 

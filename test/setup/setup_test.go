@@ -264,7 +264,7 @@ func TestClusterInitForOtherUsers(t *testing.T) {
 		SUDO_USER=carol serve 1 init
 		$carol mezzo whoami
 		on 1 mezzo whoami
-		[ -z "$(on 1 find /var/lib/carol ! -user carol)" ]
+		lacks . on 1 find /var/lib/carol ! -user carol
 		reset 1
 
 		refused 'needs root' $carol mezzo cluster init

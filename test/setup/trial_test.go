@@ -18,7 +18,7 @@ clean() {
 	for list in 'job status' 'job volume list' 'volumes local'; do
 		eventually "on 1 mezzo $list >left && ! grep mezzo-doctor left" # the scheduler deletes a purged job's volume in the background
 	done
-	if on $1 grep -r probe.mezzo $dir/agent/images/images; then return 1; fi
+	lacks probe.mezzo on $1 find $dir/agent/images/images -type f -exec cat {} +
 	eventually 'on 1 mezzo ps >left && ! grep mezzo-doctor left'
 }
 `

@@ -75,7 +75,7 @@ func TestUploadsOutliveTheFirstMaster(t *testing.T) { //nolint:paralleltest // i
 		on 3 umount $uploads
 		on 3 rm -r $uploads
 		eventually "on 3 sh -c 'ls $uploads/*/sha256-*'"
-		eventually "! as admin status 2>&1 | grep \"can't copy\""
+		eventually 'lacks "can.t copy" as admin status'
 
 		on 1 mezzo cluster leave --dir $dir --yes
 		eventually 'MEZZO_MASTER=10.7.0.2:5050 MEZZO_CA_FILE=ca.pem MEZZO_PRINCIPAL=admin MEZZO_SECRET_FILE=admin mezzo job dispatch check WORD=hello'

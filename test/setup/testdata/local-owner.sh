@@ -49,6 +49,8 @@ await "tail -n 1 /proc/$task/cwd/stdout | grep -aE ' 200\$' | grep -av 403"
 echo "the task from before is served"
 
 find /var/lib/mezzo-local -type f >files
-echo "files for a stranger: [$(as nobody xargs -d '\n' -I{} find {} -readable <files 2>/dev/null || true)]"
+[ -s files ]
+readable=$(as nobody xargs -d '\n' -n 1 sh -c '[ ! -r "$0" ] || echo "$0"' <files)
+echo "files for a stranger: [$readable]"
 stop
 echo "markers: [$(find /run -name '*.local')]"

@@ -25,13 +25,13 @@ volume backup
 inside 'rm busy'; wait $churning
 same "$(good) $(stock snapshots --no-lock --json | jq length)" '2 2'
 
-echo restic is canceled, and then killed, while it has a lock
+echo 'restic is canceled, and then killed, while it has a lock'
 inside 'head -c 20000000 /dev/urandom >bulk'
 on 1 tc qdisc add dev eth0 root tbf rate 2mbit burst 64k latency 100ms
 volume backup --detach
 eventually locked
 volume cancel
-eventually '! locked'
+eventually 'lacks . ls repositories/shop/locks'
 volume backup --detach
 eventually locked
 on 1 pkill -KILL -x restic

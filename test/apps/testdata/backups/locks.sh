@@ -34,7 +34,7 @@ on 2 tc qdisc del dev eth0 root
 [ -n "$(locks)" ]
 dev job volume backup shop_log --detach
 eventually "about '.operation.phase == \"succeeded\"' shop_log"
-same "$(locks)" ''
+lacks . locks
 
 echo a backup on an unreachable machine keeps its lock
 hold_lock
@@ -53,6 +53,6 @@ stock check --quiet
 
 echo a restore says whose backup it has taken
 dev job volume restore shop_log --snapshot $(about '.backups.snapshots[-1].id' shop_log) >own
-same "$(grep -c 'which is a backup of' own || true)" 0
+lacks 'which is a backup of' cat own
 volume restore --snapshot $(about '.backups.snapshots[-1].id' shop_log) >other
 grep 'which is a backup of the volume shop_log' other

@@ -27,7 +27,7 @@ refused 401 laptop curl -fsS https://staging.example.com
 step production-ci production
 eventually 'get 1 shop.example.com'
 
-(until [ -e done ]; do get 1 shop.example.com 2>&1 || echo lost; sleep 0.1; done) >answers &
+(until [ -e enough ]; do get 1 shop.example.com 2>&1 || echo lost; sleep 0.1; done) >answers &
 client=$!
 commit two
 step production-ci production >output
@@ -38,7 +38,7 @@ key=new-key step production-ci secret
 commit bad
 key=new-key refused '^To see its errors: ' step production-ci production
 echo "the printed command shows: $(ci production-ci $(sed -n 's/^To see its errors: //p' refusal | head -n 1) | tail -n 1)"
-touch done
+touch enough
 wait $client
 echo "the client has seen: $(awk '!seen[$0]++' answers | paste -sd,)"
 step production-ci logs

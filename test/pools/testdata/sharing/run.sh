@@ -58,7 +58,8 @@ play_ray() {
 	export HOME=$PWD RAY_AUTH_MODE=token RAY_AUTH_TOKEN=$RANDOM$RANDOM
 	printf %s "$RAY_AUTH_TOKEN" | as ray-dev job secret set ray-token
 	as ray-dev install ray --yes --set image=none --set private=false "${workers[@]}"
-	export RAY_API_SERVER_ADDRESS=http://$(as ray-dev job status ray/ | sed -n 's/.*dashboard=//p')
+	RAY_API_SERVER_ADDRESS=http://$(as ray-dev job status ray/ | sed -n 's/.*dashboard=//p')
+	export RAY_API_SERVER_ADDRESS
 	eventually 'ray job submit -- true' # on a busy machine, the first submission can fail
 	ray job submit -- python3 -B $work/play.py ray "$size" 100
 }

@@ -21,7 +21,7 @@ echo 'machines "cad" { hosts = ["cad-*"] }' >>cluster.hcl
 refused '"cad-\*" matches no machine' apply
 write bad "$(mine 1.0.0)"
 refused "signature|trusted_keys" apply
-same "$(cat starts)" ''
+lacks . cat starts
 write bad
 apply --dry-run | grep 'MARK.*good.*->.*MARK.*bad'
 same "$(pids 1 2 3)" "$daemons"

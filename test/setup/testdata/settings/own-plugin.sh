@@ -12,7 +12,7 @@ admin wait --agents 3
 step a machine without volumes is no obstacle
 on 1 mount --bind /bin/false "$(readlink -f "$(which mkfs.ext4)")"
 admin plugin rollout isolator mine 1.1.0 --healthy-for 1s 2>&1 | tee rolled-out
-same "$(grep -c 'trial container' rolled-out || true)" 0
+lacks 'trial container' cat rolled-out
 tasks_get 1.1.0 1 2 3
 
 step a version that fails every launch
@@ -22,7 +22,7 @@ tasks_get 1.1.0 1 2 3
 
 step nothing is left
 for list in 'job status' 'volumes local' ps; do eventually "admin $list >left && ! grep mezzo-trial left"; done
-for n in 1 2 3; do same "$(on $n ls $dir/agent/images/images)" ''; done
+for n in 1 2 3; do lacks . on $n ls $dir/agent/images/images; done
 
 step the same plugin moves to the file of the cluster
 write first "$(mine 1.1.0)"
@@ -42,7 +42,7 @@ write first "$(mine 1.1.0)
 plugin \"volume\" \"local\" { enabled = false }"
 refused 'the trial container has failed: the agent no longer supports local volumes' apply
 admin cluster export >exported
-same "$(grep -c enabled exported || true)" 0
+lacks enabled cat exported
 
 step members get no reports
 admin user add alice >alice
