@@ -15,10 +15,10 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// This test runs the commands in docs/change-policy.md, on a cluster that uses the settings from that page.
+// This test runs the commands in docs/policies.md#change-a-policy-safely, on a cluster that uses the settings from there.
 func TestChangePolicyGuide(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/change-policy.md"))
+	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/policies.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,9 @@ func TestChangePolicyGuide(t *testing.T) {
 		`{"credentials": [{"principal": "operator", "secret": "one"}, {"principal": "web", "secret": "two", "groups": ["devs"]},
 		{"principal": "logs", "secret": "three"}]}`))})
 	blocks := map[string][]string{}
-	text := strings.NewReplacer("/etc/mezzo", c.Dir, "/var/log/mezzo", dir).Replace(string(page))
+	_, text, _ := strings.Cut(string(page), "\n## Change a policy safely\n")
+	text, _, _ = strings.Cut(text, "\n## ")
+	text = strings.NewReplacer("/etc/mezzo", c.Dir, "/var/log/mezzo", dir).Replace(text)
 	for _, m := range regexp.MustCompile("(?s)```(\\w+)\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		blocks[m[1]] = append(blocks[m[1]], m[2])
 	}

@@ -34,8 +34,8 @@ func TestCatchAllRuleChangesTheClusterOnlyWithAllDocuments(t *testing.T) {
 
 func TestExamplesForTheClusterFile(t *testing.T) {
 	t.Parallel()
-	dir, blocks := copyOfShipped(t), regoBlocks(t, "docs/policy-examples.md")
-	write(t, dir, "site.rego", "package mezzo.authz\n"+strings.Join(blocks[len(blocks)-2:], "\n"))
+	dir, blocks := copyOfShipped(t), regoBelow(t, "docs/policy-examples.md", "Limits on changes to the cluster's file")
+	write(t, dir, "site.rego", "package mezzo.authz\n"+strings.Join(blocks, "\n"))
 	a := start(t, dir)
 	ops := authorizer.Subject{Principal: "olga", Groups: []string{"ops"}, Authenticated: true}
 	admin := authorizer.Subject{Principal: "operator", Authenticated: true}

@@ -15,13 +15,21 @@ import (
 )
 
 // regoBlocks returns the Rego examples of a page.
-func regoBlocks(t *testing.T, page string) (blocks []string) {
+func regoBlocks(t *testing.T, page string) []string { return regoBelow(t, page, "") }
+
+// regoBelow returns the Rego examples in a section of a page, or all of them if the heading is empty.
+func regoBelow(t *testing.T, page, heading string) (blocks []string) {
 	t.Helper()
-	text, err := os.ReadFile("../../../" + page)
+	content, err := os.ReadFile("../../../" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range regexp.MustCompile("(?s)```rego\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+	text := string(content)
+	if heading != "" {
+		_, text, _ = strings.Cut(text, "\n## "+heading+"\n")
+		text, _, _ = strings.Cut(text, "\n## ")
+	}
+	for _, m := range regexp.MustCompile("(?s)```rego\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		blocks = append(blocks, m[1])
 	}
 	return blocks
@@ -78,7 +86,7 @@ func TestDenyRulesOfTheGuide(t *testing.T) {
 		{allowed: `{"limit_amounts": {"cpus": 4}}`, denied: `{"limit_amounts": {"cpus": 4.5}}`},
 		{action: authorizer.ScaleJob, allowed: `{"count": 100}`, denied: `{"count": 101}`},
 	}
-	rules := regoBlocks(t, "docs/policies.md")[2:]
+	rules := append(regoBelow(t, "docs/policies.md", "Missing fields"), regoBelow(t, "docs/policy-examples.md", "More rules")...)
 	if len(rules) != len(cases) {
 		t.Fatalf("the guide has %d rules, and this test %d", len(rules), len(cases))
 	}
