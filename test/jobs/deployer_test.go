@@ -78,7 +78,7 @@ func TestDeployersOutput(t *testing.T) {
 
 	s.addRules(`deny contains "no logs" if input.action == "access_sandbox"`)
 	cluster.Eventually(t, "the site's rule applies", func() error {
-		if r := s.as("ci", "logs", "app/plain"); r.Stdout != "" || !strings.Contains(r.Stderr, "no logs") {
+		if r := s.as("ci", "logs", "app/plain"); r.Stdout != "" || !strings.Contains(r.Stderr, "you don't have the right") {
 			return fmt.Errorf("got %s", r)
 		}
 		return nil
