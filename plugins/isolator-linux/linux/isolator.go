@@ -27,7 +27,7 @@ import (
 type Config struct {
 	InitPath   string `config:"init_path" doc:"The path of mezzo-init. By default, it's next to the plugin."`
 	RuntimeDir string `config:"runtime_dir" doc:"The folder for status files and control sockets. By default, that's the plugin's data folder."`
-	Masters    string `config:"masters" doc:"Has no effect. The agents of 0.3.0 set it."`
+	Masters    string `config:"masters" doc:"Has no effect. Agents of the previous release set it."`
 }
 
 // Abilities lists what an Isolator can do.
