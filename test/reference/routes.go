@@ -205,7 +205,11 @@ var jobRoutes = []route{
 	{
 		pattern: "POST /v1/rotate", id: "rotateKeys",
 		summary:  "Replace the teams' upload keys, or restart tasks that hold the cluster's keys, and list those tasks. Only admins may",
-		audience: signedIn, request: "group.Rotation", response: "group.Holdings",
+		audience: signedIn, response: "group.Holdings",
+		query: []parameter{
+			{name: "upload_keys", goType: "string", doc: "If it's present, all teams get new upload keys. That also ends the tokens of their heads."},
+			{name: "restart", goType: "string", doc: "The ID of an instance to replace. It's ignored unless it's that of a holder."},
+		},
 	},
 	{
 		pattern: "GET /health", id: "getHealth", summary: "Check that this scheduler is up to date. The field leader says whether it leads",

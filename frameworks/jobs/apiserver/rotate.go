@@ -7,17 +7,12 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
-	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
 
 // rotate does the schedulers' part of `mezzo cluster rotate`.
 func (s *Server) rotate(w http.ResponseWriter, r *http.Request) error {
-	var step group.Rotation
-	if err := strictDecoder(r.Body).Decode(&step); err != nil {
-		return fmt.Errorf("%w: %w", job.ErrInvalid, err)
-	}
 	if s.lacksTeams() {
 		return errNoTeams
 	}
@@ -25,7 +20,7 @@ func (s *Server) rotate(w http.ResponseWriter, r *http.Request) error {
 	permit.Record(r.Context())
 	all := group.Holdings{Holders: map[string]group.Holder{}, Secrets: map[string][]string{}}
 	for _, t := range s.Roster().Teams {
-		if err := t.Rotate(r.Context(), step); err != nil {
+		if err := t.Rotate(r.Context(), r.URL.Query().Has("upload_keys"), r.URL.Query().Get("restart")); err != nil {
 			return fmt.Errorf("team %s: %w", t.Name, err)
 		}
 		maps.Copy(all.Holders, t.Holders())

@@ -35,16 +35,19 @@ func (t *Team) Holders() map[string]group.Holder {
 
 func (t *Team) holdsKeys(s *job.Spec) bool { return s.IsHead() || t.readsMetrics(s) }
 
-// Rotate carries out the team's part of a step. Stored jobs have no tokens: they get them at each launch.
-func (t *Team) Rotate(ctx context.Context, step group.Rotation) error {
+// Rotate can replace the team's upload key, which also signs the heads' tokens, and restart an instance, if that is a holder's.
+// Stored jobs have no tokens: they get them at each launch.
+func (t *Team) Rotate(ctx context.Context, uploadKey bool, instance string) error {
 	var s job.Submission
-	if step.UploadKeys {
+	if uploadKey {
 		s.Notes = map[string]string{job.UploadKeyNote: rand.Text()}
 	}
 	for _, h := range t.Holders() {
-		s.Kill = append(s.Kill, slices.DeleteFunc(h.Instances, func(id string) bool { return !slices.Contains(step.Restart, id) })...)
+		if slices.Contains(h.Instances, instance) {
+			s.Kill = []string{instance}
+		}
 	}
-	if len(s.Notes)+len(s.Kill) == 0 {
+	if s.Notes == nil && s.Kill == nil {
 		return nil
 	}
 	_, err := ask(ctx, t, func(c *core.Core) (job.Receipt, error) { return c.Submit(s) })

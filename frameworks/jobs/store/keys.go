@@ -17,8 +17,6 @@ import (
 	"io"
 	"slices"
 	"strings"
-
-	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 )
 
 // An encrypted message consists of the magic string, a key ID, a salt, and chunks sealed with AES-256-GCM. Each message
@@ -63,11 +61,11 @@ func ParseKeys(text string) (keys Keys, _ error) {
 		if err != nil || len(secret) < minKey {
 			return nil, fmt.Errorf("line %d isn't a key of at least %d bytes in hex or base64; %s", n+1, minKey, hint)
 		}
-		id, err := group.KeyID(secret)
+		id, err := hkdf.Key(sha256.New, secret, nil, "mezzo jobs key ID", idSize/2)
 		if err != nil {
 			return nil, fmt.Errorf("derive key: %w", err)
 		}
-		keys = append(keys, key{id, secret})
+		keys = append(keys, key{hex.EncodeToString(id), secret})
 	}
 	if len(keys) == 0 {
 		return nil, errors.New("it has no key; " + hint)

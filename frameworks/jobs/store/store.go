@@ -55,9 +55,6 @@ func (o Options) about() (a group.About) {
 	if o.About != nil {
 		a = o.About()
 	}
-	if len(o.Keys) > 0 { // a store only opens once it's all encrypted with the first key
-		a.KeyID = o.Keys[0].id
-	}
 	a.API = o.API
 	return a
 }

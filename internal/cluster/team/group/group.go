@@ -66,8 +66,6 @@ type About struct {
 	TeamBlocks string `json:"team_blocks,omitempty"`
 	// Unencrypted is set if the scheduler stores secrets in plain text.
 	Unencrypted bool `json:"unencrypted,omitempty"`
-	// KeyID identifies the key that the scheduler's store and its backups are encrypted with.
-	KeyID string `json:"key_id,omitempty"`
 	// CopyingUploads is set from startup until the scheduler has finished its first attempt to copy missing job uploads.
 	CopyingUploads bool `json:"copying_uploads,omitempty"`
 	// MissingUploads is the number of uploads that this scheduler lacks and couldn't copy from the others.
@@ -165,18 +163,13 @@ func Answered(err error) bool {
 
 // Get reads JSON from the API of one scheduler.
 func (c Client) Get(ctx context.Context, api, path string, into any) error {
-	return c.Ask(ctx, api, leader.Request{Method: http.MethodGet, Path: path}, into)
-}
-
-// Ask is like Get, for any request.
-func (c Client) Ask(ctx context.Context, api string, r leader.Request, into any) error {
 	u, err := c.Login.Parse(api)
 	if err != nil {
 		return fmt.Errorf("job scheduler's %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	answer, err := c.Login.Send(ctx, u, r)
+	answer, err := c.Login.Send(ctx, u, leader.Request{Method: http.MethodGet, Path: path})
 	if err != nil {
 		return fmt.Errorf("no job scheduler answers at %s: %w", u.Host, err)
 	}
