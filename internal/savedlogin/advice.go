@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
@@ -19,6 +20,10 @@ func Advise(err error) error {
 	}
 	if unreachable, ok := errors.AsType[*leader.UnreachableError](err); ok && slices.Equal(unreachable.Masters, []string{defaultMaster}) {
 		return fmt.Errorf("%w; or run 'mezzo login ADDRESS'", err)
+	}
+	if err != nil && strings.Contains(err.Error(), "signed by an unknown CA") {
+		return fmt.Errorf("%w. If the cluster's CA was replaced, ask an administrator for the new fingerprint, "+
+			"and run 'mezzo login ADDRESS --fingerprint FINGERPRINT'", err)
 	}
 	return err
 }

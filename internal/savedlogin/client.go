@@ -15,12 +15,12 @@ import (
 
 // Anonymous returns a client that talks to the login's cluster without credentials.
 func (l Login) Anonymous() (*leader.Client, error) {
-	return leader.New(leader.Config{Masters: l.Masters, TLS: l.trust()})
+	return leader.New(leader.Config{Masters: l.Masters, TLS: l.trust(), Transport: l.transport(l.trust())})
 }
 
 // Client returns a client with the login's credentials, ignoring flags and variables. For the callback, see leader.Config.Announced.
 func (l Login) Client(announced func([]*url.URL)) (*leader.Client, error) {
-	c := leader.Config{Masters: l.Masters, TLS: l.trust(), Announced: announced}
+	c := leader.Config{Masters: l.Masters, TLS: l.trust(), Transport: l.transport(l.trust()), Announced: announced}
 	if err := l.addCredentials(&c); err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (l Login) learner() func([]*url.URL) {
 // reload rereads the login from its file. It reports whether the file is still for the same cluster and user.
 func (l Login) reload() (Login, bool) {
 	saved, err := Load(l.Name)
-	return saved, err == nil && saved.CA == l.CA && saved.Address == l.Address && saved.Principal == l.Principal
+	return saved, err == nil && saved.Lineage() == l.Lineage() && saved.Address == l.Address && saved.Principal == l.Principal
 }
 
 // update applies a change to the saved login. It rereads the file first, so that other commands' changes are kept.

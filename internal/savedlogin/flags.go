@@ -120,6 +120,9 @@ func (f *Flags) Client() (*leader.Client, error) {
 	} else if c.TLS.RootCAs == nil && trust != nil {
 		c.TLS.RootCAs = trust.RootCAs
 	}
+	if f.given.CAFile == "" {
+		c.Transport = l.transport(c.TLS)
+	}
 	if f.UsesCredentialsOf(l) {
 		err = l.addCredentials(&c)
 	} else if c.Principal == "" && f.given.SecretFile != "" && c.Token == nil {

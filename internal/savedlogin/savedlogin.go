@@ -1,6 +1,6 @@
 // Package savedlogin keeps a user's logins to clusters in their configuration folder, and chooses the one that a command uses.
 //
-// All command lines import it, so it must stay small: it imports sdk/leader and internal/cluster/user, and nothing of the host or of a framework.
+// All command lines import it, so it must stay small: it imports sdk/leader, user and clusterca, and nothing of the host or of a framework.
 package savedlogin
 
 import (
