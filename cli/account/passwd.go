@@ -2,17 +2,23 @@ package account
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
+	"net/url"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/savedlogin"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
@@ -49,7 +55,7 @@ their saved login then has the new one. Browser sessions and open streams that b
 		}
 		var saving error
 		if d.caller != "" {
-			saving = u.updateSaved(name, secret.text)
+			saving = updateSaved(u.options, name, secret.text)
 		}
 		return errors.Join(secret.show(cmd, u.options, name, "Changed the secret of "+name+"."), saving)
 	})
@@ -72,19 +78,62 @@ func (d directory) setOwnHash(ctx context.Context, hash user.Hash) error {
 	return d.client().Post(ctx, user.SecretPath, body)
 }
 
+// ReplaceAdminSecrets gives each administrator the secret in dir/NAME.secret. It first creates the files that are missing, so nobody is
+// locked out if it's killed. The client and the saved logins go on with the new secrets.
+func ReplaceAdminSecrets(ctx context.Context, o *cli.Options, c *leader.Client, dir string) error {
+	secrets, d := map[string]string{}, directory{documents: replica.Client{Masters: c}}
+	err := d.edit(ctx, "replace the administrators' secrets", func(users map[string]user.User, teams team.Document) (err error) {
+		for _, name := range administrators(users, teams) {
+			if secrets[name], err = openSecret(filepath.Join(dir, url.QueryEscape(name)+".secret")); err != nil {
+				return fmt.Errorf("save the new secret of %s: %w", name, err)
+			}
+			if !users[name].Hash.Matches(secrets[name]) {
+				users[name] = user.User{Hash: user.QuickHash(secrets[name]), Groups: users[name].Groups}
+			}
+		}
+		return atomicfile.SyncDir(dir)
+	})
+	if err != nil {
+		return err
+	}
+	for name, secret := range secrets {
+		c.ReplaceSecret(name, secret)
+		err = errors.Join(err, updateSaved(o, name, secret))
+	}
+	return err
+}
+
+// openSecret returns the secret in a file. If there is no such file, it creates one with a random secret.
+func openSecret(path string) (string, error) {
+	if secret, err := readSecret(path); !errors.Is(err, fs.ErrNotExist) {
+		return secret, err
+	}
+	secret := rand.Text()
+	return secret, atomicfile.SaveBackup(path, []byte(secret+"\n"))
+}
+
 // updateSaved updates the secret in each locally saved login that has the given user name and is for the current cluster.
-func (u userCommands) updateSaved(name, secret string) error {
-	used, found, err := u.options.Logins.Saved()
+func updateSaved(o *cli.Options, name, secret string) error {
+	return EditSaved(o, func(l *savedlogin.Login) {
+		if l.Principal == name && l.Secret != "" {
+			l.Secret = secret
+		}
+	})
+}
+
+// EditSaved changes all saved logins for the command's cluster, after the cluster itself has changed.
+func EditSaved(o *cli.Options, change func(*savedlogin.Login)) error {
+	used, found, err := o.Logins.Saved()
 	if !found {
 		return err
 	}
 	for _, l := range allSaved() {
-		if l.Principal != name || l.Secret == "" || !isSameCluster(l, used) {
+		if l.CA != used.CA || !isSameCluster(l, used) { // anybody can claim a lineage, so secrets need the very same CA
 			continue
 		}
-		l.Secret = secret
+		change(&l)
 		if err := l.Store(); err != nil {
-			return fmt.Errorf("the secret has changed, but your login %q still has the old one: %w", l.Name, err)
+			return fmt.Errorf("the cluster has changed, but your login %q hasn't: %w", l.Name, err)
 		}
 	}
 	return nil
@@ -100,10 +149,10 @@ func allSaved() (all []savedlogin.Login) {
 	return all
 }
 
-// isSameCluster reports whether two logins share their CA and a master. The CA isn't enough, because it may sign for several clusters.
+// isSameCluster reports whether two logins share their CAs' lineage and a master. That CA alone may sign for several clusters.
 func isSameCluster(a, b savedlogin.Login) bool {
 	for _, master := range b.Masters {
-		if a.CA == b.CA && a.HasMasters(master) {
+		if a.Lineage() == b.Lineage() && a.HasMasters(master) {
 			return true
 		}
 	}

@@ -117,7 +117,7 @@ func (s *Saved) count(p backupfile.Part) {
 
 // openJobs asks the leading job scheduler for a backup of its data, and returns the response body.
 func openJobs(ctx context.Context, c *client.Client) (io.ReadCloser, error) {
-	api, err := findLeadingScheduler(ctx, group.Client{Login: c.Client})
+	api, err := FindLeadingScheduler(ctx, group.Client{Login: c.Client})
 	if err != nil {
 		return nil, err
 	}
@@ -136,8 +136,8 @@ func openJobs(ctx context.Context, c *client.Client) (io.ReadCloser, error) {
 	return nil, cmp.Or(err, errors.New("the job scheduler needs release 0.3.0 or later; until then, use `mezzo job scheduler backup`"))
 }
 
-// findLeadingScheduler returns the address of the leader's API. If there's no leader yet, it waits a while for one.
-func findLeadingScheduler(ctx context.Context, schedulers group.Client) (string, error) {
+// FindLeadingScheduler returns the address of the leader's API. If there's no leader yet, it waits a while for one.
+func FindLeadingScheduler(ctx context.Context, schedulers group.Client) (string, error) {
 	apis, err := schedulers.Find(ctx)
 	if err != nil {
 		return "", err
