@@ -18,6 +18,10 @@ from .login import Login
 
 Job = dict[str, Any]
 
+_CA_ADVICE = (
+    "check MEZZO_CA_FILE. If the cluster's CA was replaced, ask an administrator for the new fingerprint, "
+    "and run 'mezzo login ADDRESS --fingerprint FINGERPRINT'"
+)
 _CONNECT_SECONDS, _ANSWER_SECONDS, _PAUSE_SECONDS = 3, 20, 0.25
 _TEMPORARY = (429, 502, 503, 504)
 _BROKEN = (OSError, http.client.HTTPException)
@@ -88,7 +92,9 @@ class Client:
                     self._urls = [url, *(u for u in urls if u != url)]
                     return answer
                 except ssl.SSLCertVerificationError as e:
-                    raise Error(f"verify the job scheduler at {url}: {e.verify_message}; check MEZZO_CA_FILE") from e
+                    if self.login.follow_ca():
+                        return self._call_any(method, path, body)
+                    raise Error(f"verify the job scheduler at {url}: {e.verify_message}; {_CA_ADVICE}") from e
                 except (Error, *_BROKEN) as e:
                     if isinstance(e, Error) and e.status not in _TEMPORARY:
                         raise
@@ -116,6 +122,8 @@ class Client:
             c = http.client.HTTPSConnection(urlsplit(url).netloc, timeout=_CONNECT_SECONDS, context=self.login.tls)
         with contextlib.closing(c):
             c.connect()
+            if isinstance(c.sock, ssl.SSLSocket):
+                self.login.note_chain(c.sock)
             c.sock.settimeout(_ANSWER_SECONDS)
             c.request(method, path, None if body is None else json.dumps(body).encode(), headers)
             with c.getresponse() as response:

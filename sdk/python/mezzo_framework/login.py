@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import contextlib
 import json
 import os
 import ssl
@@ -34,6 +35,8 @@ class Login:
     """The file of a saved login that has a token from a single sign-on."""
     scheduler_file: str = ""
     """A file with the URLs of the current schedulers. A head has one, because schedulers come and go while it runs."""
+    ca_from: Path | None = None
+    """The file of a saved login whose CA tls trusts."""
 
     def __post_init__(self) -> None:
         secure = self.tls or any(a.lower().startswith("https://") for a in self.schedulers + self.masters)
@@ -65,6 +68,8 @@ class Login:
             tls=tls,
             scheduler_file=env.get("SCHEDULER_FILE", ""),
         )
+        if "CA_FILE" not in env and saved.get("ca"):
+            login.ca_from = path
         if path and not {"SECRET_FILE", "TOKEN_FILE"} & set(env) and login.principal in ("", saved.get("principal")):
             login._use_saved(path, saved)
         return login
@@ -111,11 +116,28 @@ class Login:
         if not self.sign_on:
             return False
         before = self.headers()
-        try:
-            subprocess.run(["mezzo", "whoami", "--login", self.sign_on.stem], capture_output=True, timeout=30)
-        except (OSError, subprocess.TimeoutExpired):
-            return False
+        _run_mezzo(self.sign_on)
         return self.headers() != before
+
+    def follow_ca(self) -> bool:
+        """Let the mezzo command move a saved login to the cluster's next CA, and report whether tls has another now."""
+        if not self.ca_from or not self.tls:
+            return False
+        _run_mezzo(self.ca_from)
+        before, self.tls = self.tls, ssl.create_default_context(cadata=_read_saved(self.ca_from).get("ca"))
+        return self.tls.get_ca_certs(True) != before.get_ca_certs(True)
+
+    def note_chain(self, sock: ssl.SSLSocket) -> None:
+        """Follow the CA if a server's chain leads from it to a newer one. Python shows the chain since version 3.13."""
+        chain = getattr(sock, "get_unverified_chain", list)()
+        if self.tls and len(chain) > 2 and chain[-1] not in self.tls.get_ca_certs(True) and not self.follow_ca():
+            self.ca_from = None  # don't try again for each request
+
+
+def _run_mezzo(saved: Path) -> None:
+    """Run a command that brings a saved login up to date."""
+    with contextlib.suppress(OSError, subprocess.TimeoutExpired):
+        subprocess.run(["mezzo", "whoami", "--login", saved.stem], capture_output=True, timeout=30)
 
 
 def _split(addresses: str) -> list[str]:
