@@ -4,14 +4,11 @@ package holder
 
 import (
 	"context"
-	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/url"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -30,7 +27,7 @@ type Rotation struct {
 	Driver      *rollout.Driver
 	Options     *cli.Options
 	Compromised bool
-	// Dir is a private folder for new secrets.
+	// Dir is a private folder for new secrets. Secrets that are there already are reused, so it must be this rotation's own.
 	Dir string
 	// CA is the new CA, in PEM.
 	CA []byte
@@ -58,21 +55,13 @@ func (r Rotation) Begin(ctx context.Context) error {
 	if err != nil || !r.Compromised {
 		return err
 	}
-	r.Driver.Say("The administrators' new secrets go into %s. If your login fails from now on, use `mezzo login --secret-file`.", r.secretsDir())
-	if err := os.MkdirAll(r.secretsDir(), 0o700); err != nil {
-		return fmt.Errorf("save the administrators' secrets: %w", err)
-	}
+	r.Driver.Say("The administrators' new secrets go into %s. If your login fails from now on, use `mezzo login --secret-file`.", r.Dir)
 	return r.replaceAdminSecrets(ctx)
-}
-
-// secretsDir is named after the CA, so that a later rotation can't hand out the same secrets.
-func (r Rotation) secretsDir() string {
-	return filepath.Join(r.Dir, fmt.Sprintf("admins-%.4x", sha256.Sum256(r.CA)))
 }
 
 func (r Rotation) replaceAdminSecrets(ctx context.Context) error {
 	return r.Driver.Retry(ctx, func(ctx context.Context) error {
-		return account.ReplaceAdminSecrets(ctx, r.Options, r.Driver.Client().Client, r.secretsDir())
+		return account.ReplaceAdminSecrets(ctx, r.Options, r.Driver.Client().Client, r.Dir)
 	})
 }
 
@@ -186,7 +175,7 @@ func (r Rotation) notes(ctx context.Context, secrets map[string][]string) ([]str
 	if !r.Compromised {
 		return notes, err
 	}
-	notes = append(notes, "Give the administrators their new secrets from "+r.secretsDir()+".",
+	notes = append(notes, "Give the administrators their new secrets from "+r.Dir+".",
 		"Look for strangers in `mezzo user list`. Users who have chosen their own secrets must change them.",
 		"Change all secrets that the teams have stored, and any in the masters' configuration:")
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
