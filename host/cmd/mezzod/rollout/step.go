@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,7 +95,7 @@ func (d *Driver) Restart(ctx context.Context, m *Machine, action string, kinds .
 		// A restart may cut off its own response. So each try leaves out the daemons that have begun.
 		left := slices.DeleteFunc(slices.Clone(kinds), func(kind string) bool {
 			now := s.daemon(m, kind)
-			return m.Daemon(kind) == nil || now != nil && (now.Settings.Changing || !m.has(now.Settings.Process))
+			return !m.needs(kind) || now != nil && (now.Settings.Changing || !m.has(now.Settings.Process))
 		})
 		if len(left) == 0 {
 			return nil
@@ -112,17 +113,20 @@ func (d *Driver) Restart(ctx context.Context, m *Machine, action string, kinds .
 func (d *Driver) AwaitRestart(ctx context.Context, m *Machine, patience time.Duration, kinds ...string) error {
 	s, err := d.await(ctx, patience, func(s *survey) error {
 		for _, kind := range kinds {
-			if now := s.daemon(m, kind); now != nil && m.has(now.Settings.Process) {
-				return fmt.Errorf("on %s, the %s hasn't restarted", m, kind)
+			if now := s.daemon(m, kind); m.needs(kind) && (now == nil || m.has(now.Settings.Process)) {
+				return fmt.Errorf("on %s, the %s hasn't started again", m, kind)
 			}
 		}
-		return s.checkReports([]*Machine{m}, isSettled)
+		return s.checkReports([]*Machine{m, cmp.Or(s.machines[m.ID], m)}, isSettled) // it may have more daemons now
 	})
 	if err == nil {
 		m.Daemons = s.machines[m.ID].Daemons
 	}
 	return err
 }
+
+// needs reports whether the machine should have a daemon of a kind, even if that doesn't answer.
+func (m *Machine) needs(kind string) bool { return kind == fleet.AgentKind || m.Votes() }
 
 func (m *Machine) has(process string) bool {
 	return slices.ContainsFunc(m.Daemons, func(d fleet.DaemonStatus) bool { return d.Settings.Process == process })

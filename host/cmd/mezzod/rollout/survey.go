@@ -75,7 +75,7 @@ func (s *survey) readSchedulers(ctx context.Context, c *client.Client) error {
 	for _, m := range members {
 		name, joined := cmp.Or(m.API, m.Address), m.Role == group.Leader || m.Role == group.Follower
 		setup := fleet.DaemonSetup{Version: m.Version, Reported: joined && m.Version != "", Revisions: replica.Revisions{Settings: m.Settings}}
-		s.add(fleet.DaemonStatus{Kind: fleet.SchedulerKind, Name: name, DaemonSetup: setup})
+		s.add(fleet.DaemonStatus{Kind: fleet.SchedulerKind, Name: name, Leader: m.Role == group.Leader, DaemonSetup: setup})
 		if m.CannotRun != "" {
 			s.problems[Daemon{fleet.SchedulerKind, name}] = []string{m.CannotRun}
 		}

@@ -1,0 +1,21 @@
+//go:build linux
+
+package setup
+
+import (
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+// runFleet runs a script from testdata/fleet, after some shell assignments. It logs what the commands have printed.
+func runFleet(t *testing.T, shared, variables, name string) {
+	t.Helper()
+	script := variables + lan.Source(t, "testdata/settings/prelude.sh", "testdata/fleet/prelude.sh", "testdata/fleet/"+name)
+	t.Log(lan.RunMachines(t, shared, script, `^all steps have passed$`))
+}
+
+// Only administrators run steps on a machine, only through a master, and each step is in the audit trail without its input.
+func TestOnlyAdministratorsRunSteps(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runFleet(t, t.TempDir(), "", "steps.sh")
+}
