@@ -8,10 +8,13 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-// runFleet runs a script from testdata/fleet, after some shell assignments. It logs what the commands have printed.
-func runFleet(t *testing.T, shared, variables, name string) {
+// runFleet runs scripts from testdata/fleet, after some shell assignments. It logs what the commands have printed.
+func runFleet(t *testing.T, shared, variables string, names ...string) {
 	t.Helper()
-	script := variables + lan.Source(t, "testdata/settings/prelude.sh", "testdata/fleet/prelude.sh", "testdata/fleet/"+name)
+	script := variables + lan.Source(t, "testdata/settings/prelude.sh", "testdata/fleet/prelude.sh")
+	for _, name := range names {
+		script += lan.Source(t, "testdata/fleet/"+name)
+	}
 	t.Log(lan.RunMachines(t, shared, script, `^all steps have passed$`))
 }
 
