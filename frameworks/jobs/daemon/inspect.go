@@ -10,8 +10,10 @@ import (
 	"github.com/hashicorp/hcl/v2"
 	"github.com/hashicorp/hcl/v2/gohcl"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/hclfile"
 	"github.com/mezzo-cluster/mezzo/internal/server/reread"
+	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
 
@@ -23,6 +25,9 @@ type Report struct {
 	Warnings []string  `json:"warnings"`
 	// Unusable has an error for each key, certificate or secret that the scheduler couldn't load on this machine.
 	Unusable []string `json:"unusable"`
+	// Version is that of this program, and Format that of its store, for `mezzo cluster upgrade`.
+	Version string `json:"version"`
+	Format  int    `json:"format"`
 }
 
 // Setting is a value and its source, which is "file" or "default". Whoever shows it must hide passwords and sensitive variables.
@@ -45,6 +50,7 @@ func Inspect(path string) (r Report) {
 	if err != nil {
 		return Report{Invalid: err.Error()}
 	}
+	r.Version, r.Format = version.Mezzo(), store.Format
 	r.addSettings("", reflect.ValueOf(*c), body, scope)
 	for _, err := range c.loadFiles() {
 		if err != nil {

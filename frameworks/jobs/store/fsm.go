@@ -19,6 +19,9 @@ import (
 // format is the version of records. Raise it if an older release would misread them.
 const format = 7
 
+// Format is the format that this release writes.
+const Format = format
+
 // A snapshot is taken after snapshotBytes. Small entries count smallWeight times, because the database keeps them mapped.
 const snapshotBytes, smallWeight = 64 << 20, 8
 

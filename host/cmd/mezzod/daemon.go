@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/upgrade"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/follower"
@@ -37,6 +38,9 @@ When the agent stops, its tasks keep running, and the next agent recovers them. 
 agent from the cluster.`,
 		Example: "  mezzo agent /etc/mezzo/agent.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
+			if err := upgrade.Resume(a[0]); err != nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: resume the trial of an upgrade:", err)
+			}
 			return runFollowing(cmd, a[0], daemon.LoadAgent, daemon.RunAgent)
 		},
 	}

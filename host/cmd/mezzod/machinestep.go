@@ -7,6 +7,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/step"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/upgrade"
 )
 
 // newMachineStep returns the command that an agent runs for a request to /machine/ACTION/STEP.
@@ -20,7 +21,7 @@ func newMachineStep(*cli.Options) *cobra.Command {
 
 				"rotate": nil,
 
-				"upgrade": nil,
+				"upgrade": upgrade.Steps(),
 			}
 			if err := step.Run(cmd.Context(), steps[a[0]], a[1], a[2], cmd.InOrStdin(), cmd.OutOrStdout()); err != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), err) // without a prefix, since it becomes part of the command's error

@@ -44,6 +44,8 @@ type Report struct {
 	Settings []config.Effective `json:"settings"`
 	Warnings []string           `json:"warnings"`
 	Unusable []string           `json:"unusable"`
+	Version  string             `json:"version"`
+	Format   int                `json:"format"`
 }
 
 // Err returns an error if the configuration names files that are unusable on this machine. The error lists them.

@@ -1,0 +1,4 @@
+// Command empty stands for a program of another architecture.
+package main
+
+func main() {}

@@ -1,0 +1,39 @@
+# shellcheck shell=bash disable=SC2154
+# Functions for the tests of upgrades. Each machine has its programs in a folder of its own, shared/binN.
+old=$(mezzo version -o json | jq -r .version)
+new=$(shared/next/mezzo version -o json | jq -r .version)
+cp -r /run/bin shared/old
+
+power_on() {
+	boot $1
+	on $1 ip route add default via 10.7.0.254
+	[ -e shared/bin$1 ] || cp -al shared/old shared/bin$1
+	on $1 mount --bind /mnt/tmp/shared/bin$1 /mnt/bin
+}
+
+# release NAME makes the files of a new release in shared/NAME. One of its plugins has another checksum, too.
+release() {
+	mkdir -p shared/$1/usr/{bin,lib/mezzo}
+	cp -l shared/next/mezzo shared/$1/usr/bin
+	cp -l shared/next/mezzo{d,-jobs} shared/old/{mezzo-init,mezzo-fetch,isolator-linux,allocator-drf} shared/$1/usr/lib/mezzo
+	{ cat shared/old/isolator-cgroups; echo new; } | put $1 isolator-cgroups
+}
+
+# put NAME PROGRAM replaces a program of a release with the input.
+put() { rm -f shared/$1/usr/lib/mezzo/$2; install /dev/stdin shared/$1/usr/lib/mezzo/$2; }
+
+# pack NAME makes a release's archive, and upgrade NAME FLAGS installs that.
+pack() { tar -C shared/$1 -c usr | gzip -1 >shared/$1_$ARCH.tar.gz; }
+upgrade() { admin cluster upgrade shared/$1_$ARCH.tar.gz "${pace[@]}" "${@:2}"; }
+
+# runs N DAEMON prints the version of a running process.
+runs() {
+	if [ $2 = jobs ]; then
+		on $1 sh -c "/proc/\$(cat $dir/jobs.pid)/exe job scheduler inspect $dir/jobs.hcl" | jq -er .version
+	else
+		on $1 sh -c "/proc/\$(cat $dir/$2.pid)/exe version -o json" | jq -er .version
+	fi
+}
+
+# files N... lists the programs, lock files and any leftovers of machines.
+files() { local n; for n; do on $n sh -c "ls -A /mnt/bin $dir | grep -v '\.pid$'; cksum /mnt/bin/* $dir/*.lock.json"; done; }

@@ -1,0 +1,51 @@
+//go:build linux
+
+package setup
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"github.com/mezzo-cluster/mezzo/test/cluster"
+	"github.com/mezzo-cluster/mezzo/test/lan"
+)
+
+// runUpgrade runs a script from testdata/upgrade. The folder shared/next has programs of today's source that call themselves v99.0.0.
+func runUpgrade(t *testing.T, shared, name string) {
+	t.Helper()
+	goBuild(t, nil, "-ldflags", "-s -w -X github.com/mezzo-cluster/mezzo/internal/version.version=v99.0.0", "-o", shared+"/next/",
+		"./host/cmd/mezzo", "./host/cmd/mezzod", "./frameworks/jobs/cmd/mezzo-jobs")
+	script := lan.Source(t, "testdata/settings/prelude.sh", "testdata/upgrade/prelude.sh", filepath.Join("testdata/upgrade", name))
+	t.Log(lan.RunMachines(t, shared, "ARCH="+runtime.GOARCH+script, `^all steps have passed$`))
+}
+
+func goBuild(t *testing.T, env []string, arguments ...string) {
+	t.Helper()
+	cmd := exec.CommandContext(t.Context(), "go", append([]string{"build", "-trimpath", "-tags", "grpcnotrace"}, arguments...)...)
+	cmd.Dir, cmd.Env = cluster.Suite.Root, append(append(os.Environ(), "CGO_ENABLED=0"), env...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v: %s", err, out)
+	}
+}
+
+// One command upgrades three masters and two more machines in order. A service's clients lose no request, and no task restarts.
+func TestUpgradeFiveMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	shared := t.TempDir()
+	lan.ShareHAProxy(t, shared)
+	runUpgrade(t, shared, "five-machines.sh")
+}
+
+// Bad packages and unfit machines are refused before any machine changes, and leave nothing behind.
+func TestUpgradeRefuses(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	shared, other := t.TempDir(), map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
+	goBuild(t, []string{"GOARCH=" + other}, "-o", shared+"/foreign", "./test/setup/testdata/upgrade/empty")
+	runUpgrade(t, shared, "refusals.sh")
+}
+
+// A machine goes back from a bad build, after the command's death and after a power cut. The command then continues.
+func TestUpgradeGoesBack(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runUpgrade(t, t.TempDir(), "going-back.sh")
+}
