@@ -1,6 +1,6 @@
 # Functions for the tests of the commands that go through all machines. They extend settings/prelude.sh.
 
-# five_machines sets up the masters m1 to m3 and the agents m4 and m5. $1 has more blocks for the cluster's file.
+# five_machines sets up the masters m1 to m3 and the agents m4 and m5. $1 has more blocks for the cluster's file, and $2 a setting for the agents.
 five_machines() {
 	local n
 	power_on 1
@@ -9,7 +9,8 @@ five_machines() {
 	for n in 4 5; do add $n; done
 	masters=10.7.0.1:5050,10.7.0.2:5050,10.7.0.3:5050
 	write first "$1"
-	apply >/dev/null
+	[ -z "$2" ] || sed -i "/^ *agent {/a $2" cluster.hcl
+	apply --no-trial --healthy-for 0s >/dev/null
 }
 
 # ask prints the service's answer. Like a browser, it tries the second front door only if it can't connect to the first.
@@ -17,7 +18,7 @@ ask() { curl -fsS -m 20 --connect-timeout 10 --resolve site.test:80:10.7.0.4,10.
 
 # start_load starts a service with three replicas behind front doors on m4 and m5, and a client. It needs lan.ShareHAProxy.
 start_load() {
-	admin install ingress --yes --set image=none --set haproxy=/mnt/tmp/shared/haproxy --set machines=m4,m5 --set mem=128 >/dev/null
+	admin install ingress --yes --set image=none --set haproxy=/mnt/tmp/shared/haproxy --set machines='m4|m5' --set mem=128 >/dev/null
 	admin job run - <<-'END' >/dev/null
 	job "site" {
 	  count = 3

@@ -48,7 +48,8 @@ refused 'error: 404' try_step sing/restart -u "admin:$(cat admin)"
 refused 'has no step "sing"' try_step rotate/sing -u "admin:$(cat admin)" -d hush-hush
 head -c 100M /dev/zero | tr '\0' ' ' >large
 echo '["agent"]' >>large
-curl -sS -m 300 --fail-with-body --cacert ca.pem -T large -u "admin:$(cat admin)" "https://10.7.0.1:5050/agents/$agent/machine/upgrade/restart" ||
+curl -sS -m 300 --fail-with-body --cacert ca.pem -T - -u "admin:$(cat admin)" <large \
+	"https://10.7.0.1:5050/agents/$agent/machine/upgrade/restart" ||
 	echo 'the restart has cut off its response'
 eventually "on 2 grep -vx $before $dir/agent.pid"
 
