@@ -3,23 +3,25 @@
 package setup
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/lan"
+	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
 // runUpgrade runs a script from testdata/upgrade. The folder shared/next has programs of today's source that call themselves v99.0.0.
-func runUpgrade(t *testing.T, shared, name string) {
+func runUpgrade(t *testing.T, shared, variables, name string) {
 	t.Helper()
 	goBuild(t, nil, "-ldflags", "-s -w -X github.com/mezzo-cluster/mezzo/internal/version.version=v99.0.0", "-o", shared+"/next/",
 		"./host/cmd/mezzo", "./host/cmd/mezzod", "./frameworks/jobs/cmd/mezzo-jobs")
-	script := lan.Source(t, "testdata/settings/prelude.sh", "testdata/upgrade/prelude.sh", filepath.Join("testdata/upgrade", name))
-	t.Log(lan.RunMachines(t, shared, "ARCH="+runtime.GOARCH+script, `^all steps have passed$`))
+	script := lan.Source(t, "testdata/settings/prelude.sh", "testdata/fleet/prelude.sh",
+		"testdata/upgrade/prelude.sh", "testdata/upgrade/"+name)
+	t.Log(lan.RunMachines(t, shared, variables+" ARCH="+runtime.GOARCH+script, `^all steps have passed$`))
 }
 
 func goBuild(t *testing.T, env []string, arguments ...string) {
@@ -35,17 +37,22 @@ func goBuild(t *testing.T, env []string, arguments ...string) {
 func TestUpgradeFiveMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	shared := t.TempDir()
 	lan.ShareHAProxy(t, shared)
-	runUpgrade(t, shared, "five-machines.sh")
+	runUpgrade(t, shared, "", "five-machines.sh")
 }
 
 // Bad packages and unfit machines are refused before any machine changes, and leave nothing behind.
 func TestUpgradeRefuses(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	shared, other := t.TempDir(), map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
 	goBuild(t, []string{"GOARCH=" + other}, "-o", shared+"/foreign", "./test/setup/testdata/upgrade/empty")
-	runUpgrade(t, shared, "refusals.sh")
+	runUpgrade(t, shared, "", "refusals.sh")
 }
 
 // A machine goes back from a bad build, after the command's death and after a power cut. The command then continues.
 func TestUpgradeGoesBack(t *testing.T) { //nolint:paralleltest // it starts many daemons
-	runUpgrade(t, t.TempDir(), "going-back.sh")
+	runUpgrade(t, t.TempDir(), "", "going-back.sh")
+}
+
+// Daemons of the latest release can't receive programs. Once their operator has installed new ones, the command restarts the scheduler.
+func TestUpgradeRestartsSchedulerOfTheRelease(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runUpgrade(t, t.TempDir(), fmt.Sprintf("RELEASE=%q", recorded.Programs(t, recorded.Release)), "release.sh")
 }

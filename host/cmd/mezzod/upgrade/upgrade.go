@@ -65,13 +65,13 @@ func Run(ctx context.Context, d *rollout.Driver, o Options) (version string, _ e
 	if err := r.Confirm("Upgrade the cluster?"); err != nil {
 		return r.Version, err
 	}
-	// Once a new scheduler leads, the old ones exit. Only their upgrade repairs that, so it mustn't need a backup.
-	if slices.ContainsFunc(r.schedulers, func(s group.Member) bool { return s.Version == r.Version }) && len(r.outdated(phases()[0])) == 0 {
-		r.Say("Making no backup, since the job schedulers' upgrade has begun.")
-	} else if _, err := machine.Backup(ctx, r.Client(), r.Backup); err != nil {
-		return "", fmt.Errorf("nothing changed: %w", err)
-	} else {
+	switch _, err := machine.Backup(ctx, r.Client(), r.Backup); {
+	case err == nil:
 		r.Say("Saved a backup to %s.", r.Backup)
+	case slices.ContainsFunc(r.schedulers, func(s group.Member) bool { return s.Version == r.Version }) && len(r.down) > 0:
+		r.Say("Continuing without a new backup: %v.", err) // once a new scheduler leads, the old ones exit, and only their upgrade helps
+	default:
+		return "", fmt.Errorf("nothing changed: %w", err)
 	}
 	if err := r.upgrade(ctx); err != nil {
 		return "", fmt.Errorf("the upgrade to %s has stopped: %w\nTo continue, run the command again", r.Version, err)
