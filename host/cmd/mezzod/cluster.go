@@ -14,6 +14,7 @@ func newCluster(o *cli.Options) *cobra.Command {
 	for _, sub := range []func(*cli.Options) *cobra.Command{
 		newClusterInit, newClusterJoin, newClusterLeave, newClusterToken, newClusterBackup, newClusterFollow,
 		newClusterApply, newClusterAdopt, newClusterRollback, newClusterExport, newClusterHistory,
+		newClusterRotate,
 		newClusterUpgrade,
 	} {
 		cmd.AddCommand(sub(o))

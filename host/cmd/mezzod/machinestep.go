@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rotate"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/step"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/upgrade"
 )
@@ -19,7 +20,7 @@ func newMachineStep(*cli.Options) *cobra.Command {
 			steps := map[string]map[string]step.Func{
 				"reboot": nil,
 
-				"rotate": nil,
+				"rotate": rotate.Steps(),
 
 				"upgrade": upgrade.Steps(),
 			}

@@ -147,6 +147,7 @@ func (m *Machine) load() (*record, error) {
 	if err != nil || !slices.Contains([]state{preparing, starting, member, following, leaving, left}, r.State) {
 		return nil, fmt.Errorf("%s is damaged, or from a later release; put back a copy, which this command and the daemons need", m.recordFile())
 	}
+	m.followCA(r)
 	return r, nil
 }
 

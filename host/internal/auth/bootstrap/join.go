@@ -121,11 +121,7 @@ func joinedTo(c join.Cluster, name string) (Joined, error) {
 	if err != nil {
 		return Joined{}, fmt.Errorf("read the cluster's CA: %w", err)
 	}
-	j := Joined{Name: name, Masters: c.Masters, Network: c.Network}
-	for _, ca := range cas {
-		j.CA = append(j.CA, certificate.Encode(ca.Raw)...)
-	}
-	return j, nil
+	return Joined{Name: name, Masters: c.Masters, CA: certificate.Bundle(cas...), Network: c.Network}, nil
 }
 
 // Leave revokes the certificate of the agent in a work_dir. It needs no login, because the request proves possession of

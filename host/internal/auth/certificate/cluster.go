@@ -140,6 +140,14 @@ func Encode(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
+// Bundle returns certificates in PEM.
+func Bundle(all ...*x509.Certificate) (text []byte) {
+	for _, c := range all {
+		text = append(text, Encode(c.Raw)...)
+	}
+	return text
+}
+
 // Save writes a private file atomically, and creates its folder.
 func Save(path string, data []byte) error {
 	dir := filepath.Dir(path)

@@ -32,7 +32,7 @@ type Cluster struct {
 	// CAs are the cluster's CAs, in DER.
 	CAs []byte `json:"cas"`
 	// AgentCAs are the CAs that this master has derived from its keys, in DER. It signs with the first one.
-	AgentCAs [][]byte `json:"agent_cas,omitempty"`
+	AgentCAs []byte `json:"agent_cas,omitempty"`
 	// Masters are the addresses of the masters' HTTP APIs.
 	Masters []string `json:"masters"`
 	// Network is the document that describes the cluster network, if the masters have one.
@@ -96,7 +96,7 @@ func (g *Registrar) cluster() Cluster {
 	network := g.Authority.documents.Get(document.Key{Owner: "cluster", Name: "network"})
 	c := Cluster{CAs: g.Authority.clusterCAs(), Masters: g.Masters(), Network: network.Data}
 	for _, ca := range g.Authority.CAs() {
-		c.AgentCAs = append(c.AgentCAs, ca.Raw)
+		c.AgentCAs = append(c.AgentCAs, ca.Raw...)
 	}
 	return c
 }

@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/textfile"
 )
@@ -82,25 +83,17 @@ func (s Store) Save(key any, cert, clusterCAs []byte) (*x509.Certificate, error)
 	if err != nil {
 		return nil, fmt.Errorf("encode key: %w", err)
 	}
-	own := append(encode("CERTIFICATE", cert), encode("PRIVATE KEY", der)...)
+	own := append(certificate.Encode(cert), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})...)
 	pair, pairErr := tls.X509KeyPair(own, own)
 	cas, err := x509.ParseCertificates(clusterCAs)
 	if err = cmp.Or(pairErr, err); err != nil || len(cas) == 0 {
 		return nil, fmt.Errorf("check the master's response: %w", cmp.Or(err, errors.New("it has no CA")))
 	}
-	var bundle []byte
-	for _, ca := range cas {
-		bundle = append(bundle, encode("CERTIFICATE", ca.Raw)...)
-	}
-	if err = atomicfile.Write(s.CAFile, bundle, 0o600); err == nil {
+	if err = atomicfile.Write(s.CAFile, certificate.Bundle(cas...), 0o600); err == nil {
 		err = atomicfile.Write(s.File, own, 0o600)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("store certificate: %w", err)
 	}
 	return pair.Leaf, nil
-}
-
-func encode(kind string, der []byte) []byte {
-	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
