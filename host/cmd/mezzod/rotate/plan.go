@@ -119,7 +119,7 @@ func (r *Rotation) plan(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "This replaces the cluster's key and both CAs, and ends all join tokens and sessions. The new key is saved below %s.\n", r.Dir)
-	fmt.Fprintf(out, "The master and the job scheduler restart three times on %s, one machine at a time.\n", rollout.ListOf(r.masters))
+	fmt.Fprintf(out, "The masters and job schedulers restart three times, one by one: %s.\n", rollout.ListOf(r.masters))
 	if r.state.Compromised {
 		fmt.Fprintln(out, "Nothing that the old keys sign stays trusted, so everybody has to log in again, with the new fingerprint.")
 	}
@@ -192,7 +192,7 @@ func (r *Rotation) explain(absent []members.Holder) []string {
 	}
 	outlook := "Within 90 days, they get new certificates by themselves when their agents start."
 	if r.state.Compromised {
-		outlook = "To bring one back, run `mezzo cluster leave HOST` here, and `mezzo cluster leave --force` on it. Then join it with a new token."
+		outlook = "To bring one back, run `mezzo cluster leave HOST` here and `mezzo cluster leave --force` there, and join again."
 	}
 	return []string{fmt.Sprintf("These machines are off, or can't take part: %s.", strings.Join(hostsOf(absent), ", ")), outlook}
 }
