@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/image/unpack"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory/capped"
 )
 
 // open is like layer.Uncompressed, but uses a faster library for remote layers.
@@ -29,7 +30,7 @@ func (s *source) open(layer v1.Layer, limit memory.Limit, room *unpack.Room) (io
 func newDecompressed(compressed io.ReadCloser, limit memory.Limit, room *unpack.Room) (io.ReadCloser, error) {
 	const buffer = 64 << 10
 	r := bufio.NewReaderSize(room.Limit(compressed), buffer)
-	content, err := limit.Decompress(r)
+	content, err := capped.Decompress(limit, r)
 	if err != nil {
 		return nil, errors.Join(err, compressed.Close())
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/mezzo-cluster/mezzo/internal/image/endpoint"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory/capped"
 )
 
 // redirectAdvice is appended to the errors about private addresses.
@@ -128,7 +129,7 @@ func (s *session) RoundTrip(r *http.Request) (response *http.Response, err error
 	}
 	response.Body = &blob{session: s, request: r, tries: tries, body: response.Body}
 	if s.describing.Load() { // limit the JSON's total size here, because the wire transport's limit restarts with each attempt
-		response.Body = s.job.Memory.JSON(response.Body)
+		response.Body = capped.JSON(s.job.Memory, response.Body)
 	}
 	return response, nil
 }

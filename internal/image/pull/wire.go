@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory/capped"
 )
 
 // wire is the HTTP transport for a pull from one registry. It times out if a server stalls, and counts the bytes
@@ -42,7 +44,7 @@ func (w *wire) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.answered.Store(r.URL.Scheme+r.URL.Host, true)
 	response.Body = &body{ReadCloser: response.Body, wire: w, ctx: ctx, cancel: cancel, watch: watch}
 	if w.describing.Load() {
-		response.Body = w.job.Memory.JSON(response.Body)
+		response.Body = capped.JSON(w.job.Memory, response.Body)
 	}
 	if err := busy(response); err != nil {
 		_ = response.Body.Close()

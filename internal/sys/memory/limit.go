@@ -1,6 +1,5 @@
-// Package memory keeps mezzo-fetch within the memory limit that the agent has given it. If an archive declares how much memory it needs,
-// that's checked before the memory is allocated. Zip directories and JSON fill memory too fast for Watch, so they're measured while they're
-// read. Watch catches the rest. The package imports nothing else of ours.
+// Package memory keeps mezzo-fetch within the memory limit that the agent has given it. The readers of package capped check the limit
+// before they allocate, and Watch catches the rest. The package imports nothing else of ours.
 package memory
 
 import (

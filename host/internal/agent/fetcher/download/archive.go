@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory/capped"
 )
 
 // unpack unpacks an archive in the sandbox. It returns false if the file's name has no archive extension. As in Mesos,
@@ -69,7 +71,7 @@ func (u *unpacker) byContent(file *os.File) error {
 		if layers == mostLayers {
 			return fmt.Errorf("it isn't a tar archive after it has been decompressed %d times", mostLayers)
 		}
-		inner, err := config.Memory.Decompress(r)
+		inner, err := capped.Decompress(config.Memory, r)
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory/capped"
 )
 
 func (u *unpacker) zip(file *os.File) error {
@@ -14,7 +16,7 @@ func (u *unpacker) zip(file *os.File) error {
 	if err != nil {
 		return err
 	}
-	r, err := u.box.room.config.Memory.Zip(file, info.Size())
+	r, err := capped.Zip(u.box.room.config.Memory, file, info.Size())
 	if err != nil {
 		return err
 	}

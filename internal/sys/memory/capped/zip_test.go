@@ -1,4 +1,4 @@
-package memory
+package capped
 
 import (
 	"archive/zip"
@@ -7,6 +7,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // zipOf returns an archive with that many files. The last one has the given size.
@@ -28,7 +30,7 @@ func TestZipThatLies(t *testing.T) {
 	end := archive[bytes.LastIndex(archive, []byte("PK\x06\x06")):]
 	binary.LittleEndian.PutUint64(end[32:], 1) // files
 	binary.LittleEndian.PutUint64(end[40:], 1) // bytes
-	if _, err := Min.Zip(bytes.NewReader(archive), int64(len(archive))); err == nil || !strings.Contains(err.Error(), "more than 24 MiB") {
+	if _, err := Zip(memory.Min, bytes.NewReader(archive), int64(len(archive))); err == nil || !strings.Contains(err.Error(), "more than 24 MiB") {
 		t.Errorf("got %v", err)
 	}
 }
@@ -37,8 +39,8 @@ func TestZipThatLies(t *testing.T) {
 func TestZipThatJustFits(t *testing.T) {
 	t.Parallel()
 	const entry, size = 46 + len("a"), 4 * mib
-	archive := zipOf(int(Min.Room()/directorySize(1, int64(entry))), size)
-	r, err := Min.Zip(bytes.NewReader(archive), int64(len(archive)))
+	archive := zipOf(int(memory.Min.Room()/directorySize(1, int64(entry))), size)
+	r, err := Zip(memory.Min, bytes.NewReader(archive), int64(len(archive)))
 	if err != nil {
 		t.Fatal(err)
 	}

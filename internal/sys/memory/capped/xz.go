@@ -1,4 +1,4 @@
-package memory
+package capped
 
 import (
 	"bufio"
@@ -11,11 +11,13 @@ import (
 
 	"github.com/ulikunitz/xz"
 	"github.com/ulikunitz/xz/lzma"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // XZ returns a reader that decompresses xz data within the limit. If a block's dictionary doesn't fit, the reader tries a smaller one. That
 // works for small archives, and for those that never refer far back.
-func (l Limit) XZ(compressed io.Reader) (io.Reader, error) {
+func XZ(l memory.Limit, compressed io.Reader) (io.Reader, error) {
 	in := &xzInput{Reader: bufio.NewReader(compressed), limit: l}
 	r, err := xz.NewReader(in)
 	return &xzOutput{r, in}, err
@@ -24,7 +26,7 @@ func (l Limit) XZ(compressed io.Reader) (io.Reader, error) {
 // xzInput inspects each block header before the library sees it, because the library allocates whatever a header asks for.
 type xzInput struct {
 	*bufio.Reader
-	limit    Limit
+	limit    memory.Limit
 	last     byte  // the byte that was read last
 	tooLarge error // set if this block's dictionary was made smaller
 }
@@ -62,7 +64,7 @@ func (in *xzInput) fit(rest []byte) error {
 		return err
 	}
 	in.tooLarge = in.limit.Check(size, fmt.Sprintf("an xz dictionary of %d MiB", size/mib), "compress with xz -6")
-	if size > Max.Room() {
+	if size > memory.Max.Room() {
 		return in.tooLarge
 	}
 	if in.tooLarge != nil {

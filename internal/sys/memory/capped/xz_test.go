@@ -1,4 +1,4 @@
-package memory
+package capped
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"testing/iotest"
 
 	"github.com/ulikunitz/xz"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 func packed(t *testing.T, c xz.WriterConfig, content []byte) []byte {
@@ -35,15 +37,15 @@ func TestXZ(t *testing.T) {
 	large := xz.WriterConfig{DictCap: 16 * mib}
 	nearArchive, farArchive := packed(t, large, noise), packed(t, large, far)
 	for name, c := range map[string]struct {
-		limit         Limit
+		limit         memory.Limit
 		archive, want []byte
 		says          string
 	}{
-		"unused": {Min, nearArchive, noise, ""},
-		"used":   {Min, farArchive, nil, "needs 33 MiB of memory because of an xz dictionary of 16 MiB, and has 24 MiB: raise the mem"},
-		"raised": {For(33), farArchive, far, ""},
+		"unused": {memory.Min, nearArchive, noise, ""},
+		"used":   {memory.Min, farArchive, nil, "needs 33 MiB of memory because of an xz dictionary of 16 MiB, and has 24 MiB: raise the mem"},
+		"raised": {memory.For(33), farArchive, far, ""},
 	} {
-		r, err := c.limit.XZ(iotest.OneByteReader(bytes.NewReader(slices.Concat(first, c.archive))))
+		r, err := XZ(c.limit, iotest.OneByteReader(bytes.NewReader(slices.Concat(first, c.archive))))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,7 @@
-package memory
+// Package capped reads compressed data, zip directories and JSON within a memory.Limit. If an archive declares how much memory it needs,
+// that's checked before the memory is allocated. Zip directories and JSON fill memory too fast for Limit.Watch, so they're measured while
+// they're read. The package imports only memory of ours.
+package capped
 
 import (
 	"bufio"
@@ -12,11 +15,15 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
+
+const mib = 1 << 20
 
 // Decompress returns a reader that decompresses gzip, bzip2, xz or zstd within the memory limit. It detects the format from the
 // first bytes, because file names and media types are often wrong. If the data has none of these formats, it returns r itself.
-func (l Limit) Decompress(r *bufio.Reader) (io.Reader, error) {
+func Decompress(l memory.Limit, r *bufio.Reader) (io.Reader, error) {
 	magic, err := r.Peek(4)
 	switch {
 	case err != nil && !errors.Is(err, io.EOF):
@@ -24,17 +31,17 @@ func (l Limit) Decompress(r *bufio.Reader) (io.Reader, error) {
 	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
 		return gzip.NewReader(r)
 	case bytes.HasPrefix(magic, []byte{0x28, 0xb5, 0x2f, 0xfd}):
-		return l.zstd(r)
+		return newZstd(l, r)
 	case bytes.HasPrefix(magic, []byte("BZh")):
 		return bzip2.NewReader(r), nil
 	case bytes.HasPrefix(magic, []byte("\xfd7zX")):
-		return l.XZ(r)
+		return XZ(l, r)
 	default:
 		return r, nil
 	}
 }
 
-func (l Limit) zstd(r *bufio.Reader) (io.Reader, error) {
+func newZstd(l memory.Limit, r *bufio.Reader) (io.Reader, error) {
 	var h zstd.Header
 	if start, _ := r.Peek(zstd.HeaderMaxSize); h.Decode(start) == nil { // if the header is invalid, the decoder reports that later
 		if h.SingleSegment {

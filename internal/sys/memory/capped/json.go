@@ -1,18 +1,20 @@
-package memory
+package capped
 
 import (
 	"bytes"
 	"io"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // JSON returns a reader for a JSON document. It fails as soon as the document is too large to be decoded within the limit.
-func (l Limit) JSON(document io.ReadCloser) io.ReadCloser {
+func JSON(l memory.Limit, document io.ReadCloser) io.ReadCloser {
 	return &jsonInput{ReadCloser: document, limit: l, room: l.Room()}
 }
 
 type jsonInput struct {
 	io.ReadCloser
-	limit Limit
+	limit memory.Limit
 	room  int64
 }
 

@@ -1,4 +1,4 @@
-package memory
+package capped
 
 import (
 	"archive/zip"
@@ -6,11 +6,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 )
 
 // Zip opens a zip file, unless its directory doesn't fit. archive/zip reads all of that into memory.
-func (l Limit) Zip(file io.ReaderAt, size int64) (*zip.Reader, error) {
-	if err := l.checkZip(file, size); err != nil {
+func Zip(l memory.Limit, file io.ReaderAt, size int64) (*zip.Reader, error) {
+	if err := checkZip(l, file, size); err != nil {
 		return nil, err
 	}
 	in := &zipInput{file: file, limit: l, room: l.Room() + mib} // the end of the file is read more than once
@@ -22,7 +24,7 @@ func (l Limit) Zip(file io.ReaderAt, size int64) (*zip.Reader, error) {
 // zipInput measures the directory while it's read, because a file can lie about its size.
 type zipInput struct {
 	file   io.ReaderAt
-	limit  Limit
+	limit  memory.Limit
 	room   int64
 	opened bool // the directory has been read
 }
@@ -43,7 +45,7 @@ func (in *zipInput) ReadAt(p []byte, offset int64) (int, error) {
 func directorySize(files, length int64) int64 { return 176*files + 2*length }
 
 // checkZip checks the size that a file declares for its directory, so that honest users learn how much memory they need.
-func (l Limit) checkZip(file io.ReaderAt, size int64) error {
+func checkZip(l memory.Limit, file io.ReaderAt, size int64) error {
 	const endSize, end64Size, longestComment = 22, 56 + 20, 1 << 16
 	tail := make([]byte, min(size, endSize+end64Size+longestComment))
 	if _, err := file.ReadAt(tail, size-int64(len(tail))); err != nil {
