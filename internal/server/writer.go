@@ -43,6 +43,9 @@ func (w *Writer) FlushError() error {
 // Context returns the context of the request.
 func (w *Writer) Context() context.Context { return w.ticket.Context() }
 
+// Interruptible reports whether InterruptWrites is in effect. That begins with the first write that can block.
+func (w *Writer) Interruptible() bool { return w.stop != nil }
+
 // Unwrap is for http.ResponseController.
 func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 

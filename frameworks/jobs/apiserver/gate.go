@@ -69,7 +69,7 @@ func (s *Server) forStrangers(next handler) handler {
 }
 
 func (s *Server) pass(w http.ResponseWriter, r *http.Request, class admit.Class, principal string, next handler) error {
-	cost, pieces := rest.Cost(r), server.Pieces{Kept: renderMemory, Stall: writeTime}
+	cost, pieces := rest.Cost(r), pieceRunner{Kept: renderMemory, Stall: writeTime}
 	if class == admit.Strangers { // their bodies aren't read
 		cost, pieces.Kept = 0, 0
 	} else if isWatch(r) {

@@ -14,7 +14,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
-	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 )
@@ -120,5 +119,5 @@ func (s *Server) serveCopy(w http.ResponseWriter, r *http.Request, team string, 
 		return err
 	}
 	ticket.Pause()
-	return server.Pieces{Stall: writeTime}.Run(w, r, ticket, next)
+	return pieceRunner{Stall: writeTime}.Run(w, r, ticket, next)
 }

@@ -1,4 +1,4 @@
-package server
+package apiserver
 
 import (
 	"io"
@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
@@ -20,12 +21,12 @@ func (c *countedWrites) Write(p []byte) (int, error) {
 	return c.ResponseRecorder.Write(p)
 }
 
-func runInPieces(w http.ResponseWriter, r *http.Request, gate *admit.Gate, next Handler) error {
+func runInPieces(w http.ResponseWriter, r *http.Request, gate *admit.Gate, next server.Handler) error {
 	ticket, err := gate.Admit(r.Context(), admit.Reads, "team", 0)
 	if err != nil {
 		return err
 	}
-	return Pieces{Stall: time.Minute}.Run(w, r, ticket, next)
+	return pieceRunner{Stall: time.Minute}.Run(w, r, ticket, next)
 }
 
 func TestSmallWritesAreCollected(t *testing.T) {

@@ -1,15 +1,16 @@
-package server
+package apiserver
 
 import (
 	"cmp"
 	"net/http"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/server"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 )
 
 const (
-	// pieceSize is how many bytes Pieces buffers before it writes them. Writes larger than maxCopied bypass the buffer.
+	// pieceSize is how many bytes pieceRunner buffers before it writes them. Writes larger than maxCopied bypass the buffer.
 	pieceSize = 32 << 10
 	maxCopied = 1 << 20
 	// bookAfter is how long a write may block before its memory is charged to the admission gate. Without the delay,
@@ -17,19 +18,19 @@ const (
 	bookAfter = 20 * time.Millisecond
 )
 
-// Pieces runs handlers that make many small writes. It batches the writes into larger pieces, so that a request waits for admission
-// only once per piece. Such handlers don't report their memory use to the admission gate, so Pieces does while a write is blocked.
-type Pieces struct {
+// pieceRunner runs handlers that make many small writes. It batches the writes into larger pieces, so that a request waits for admission
+// only once per piece. Such handlers don't report their memory use to the admission gate, so it does that while a write is blocked.
+type pieceRunner struct {
 	// Kept is how many bytes a handler holds during a write, in addition to the bytes being written.
 	Kept int64
 	// Stall is how long a client may take to read a piece.
 	Stall time.Duration
 }
 
-// Run is like the package-level Run. If the handler returns an error, its buffered output is dropped.
-func (p Pieces) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next Handler) error {
-	return Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
-		out := &pieceWriter{Writer: gated.(*Writer), Pieces: p} //nolint:forcetypeassert // Run always passes a *Writer
+// Run is like server.Run. If the handler returns an error, its buffered output is dropped.
+func (p pieceRunner) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket, next server.Handler) error {
+	return server.Run(w, r, ticket, func(gated http.ResponseWriter, r *http.Request) error {
+		out := &pieceWriter{Writer: gated.(*server.Writer), pieceRunner: p, ticket: ticket} //nolint:forcetypeassert // as Run promises
 		if err := next(out, r); err != nil {
 			return err
 		}
@@ -41,8 +42,9 @@ func (p Pieces) Run(w http.ResponseWriter, r *http.Request, ticket *admit.Ticket
 }
 
 type pieceWriter struct {
-	*Writer
-	Pieces
+	*server.Writer
+	pieceRunner
+	ticket    *admit.Ticket
 	collected []byte
 	err       error // the first write error
 }
@@ -95,8 +97,8 @@ func (w *pieceWriter) wait(size int, write func() error) error {
 	}
 	control := http.NewResponseController(w.ResponseWriter)
 	_ = control.SetWriteDeadline(time.Now().Add(w.Stall))
-	if w.stop != nil && w.Context().Err() != nil { // restore the deadline from InterruptWrites, which we just overwrote
-		_ = control.SetWriteDeadline(LastWrite(w.Context()))
+	if w.Interruptible() && w.Context().Err() != nil { // restore the deadline from InterruptWrites, which we just overwrote
+		_ = control.SetWriteDeadline(server.LastWrite(w.Context()))
 	}
 	held, booked := w.Kept+int64(size), make(chan error, 1)
 	timer := time.AfterFunc(bookAfter, func() { booked <- w.ticket.Hold(held) })
