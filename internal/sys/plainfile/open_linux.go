@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 )
 
 // Open is like os.OpenFile with the mode 0644, for regular files only. It doesn't wait for a lease, so the file has O_NONBLOCK.
@@ -27,7 +27,7 @@ func Open(path string, flags int) (*os.File, error) {
 	return reopen(place, flags&^(os.O_CREATE|unix.O_NOFOLLOW))
 }
 
-// Follow opens a regular file for reading. Unlike Open, it limits the time that links can take; see workdir.Open.
+// Follow opens a regular file for reading. Unlike Open, it limits the time that links can take; see lookup.Open.
 func Follow(path string) (*os.File, error) {
 	place, err := placeOf(path)
 	if err != nil {
@@ -70,7 +70,7 @@ func placeOf(path string) (*os.File, error) {
 		}
 		path = here + "/" + path // not cleaned, because a ".." may come after a link
 	}
-	fd, err := workdir.OpenAbsolute(path)
+	fd, err := lookup.OpenAbsolute(path)
 	if errors.Is(err, unix.ENOSYS) { // before Linux 5.6
 		return os.OpenFile(path, unix.O_PATH, 0)
 	}
@@ -89,7 +89,7 @@ func OpenIn(root *os.Root, name string) (*os.File, error) {
 		return nil, err
 	}
 	defer top.Close() //nolint:errcheck // it only names the folder
-	fd, err := workdir.Open(int(top.Fd()), name, unix.RESOLVE_BENEATH)
+	fd, err := lookup.Open(int(top.Fd()), name, unix.RESOLVE_BENEATH)
 	if errors.Is(err, unix.ENOSYS) {
 		return walkTo(root, name)
 	}

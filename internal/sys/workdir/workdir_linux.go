@@ -1,12 +1,14 @@
 // Package workdir checks a container's working directory and mount points. Root looks them up for the command, and so can pass through
 // folders that the command's user can't enter. That's harmless in the container's own root filesystem, but a volume may contain other users'
-// files and links. The package imports no other part of Mezzo.
+// files and links. The package imports only lookup of ours.
 package workdir
 
 import (
 	"errors"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 )
 
 // ErrClosed means that the user couldn't have reached a folder.
@@ -59,7 +61,7 @@ func checkReachable(root, folder int, path string) error {
 	if SameMount(root, folder) {
 		return nil
 	}
-	found, err := Open(root, path, unix.RESOLVE_IN_ROOT)
+	found, err := lookup.Open(root, path, unix.RESOLVE_IN_ROOT)
 	if err != nil {
 		return ErrClosed
 	}
@@ -75,4 +77,15 @@ func SameFile(a, b int) bool {
 	var first, second unix.Stat_t
 	err := errors.Join(unix.Fstatat(a, "", &first, unix.AT_EMPTY_PATH), unix.Fstatat(b, "", &second, unix.AT_EMPTY_PATH))
 	return err == nil && first.Dev == second.Dev && first.Ino == second.Ino && SameMount(a, b)
+}
+
+// StaysInside reports whether a path leads from the top of a volume to the mount that a file is on, without leaving the volume. If it doesn't,
+// anyone who can write to the volume could put another volume over programs that the container runs, perhaps as root.
+func StaysInside(volume int, path string, file int) bool {
+	found, err := lookup.Open(volume, path, unix.RESOLVE_BENEATH)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(found) //nolint:errcheck // it only names the file
+	return SameMount(found, file)
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/homeproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
 )
 
@@ -42,7 +43,7 @@ func Home(volume, root, passwd int, a Account, u User) error {
 		return err
 	}
 	for _, path := range []string{a.Home, former, "/etc/skel"} {
-		folder, err := workdir.Open(root, path, unix.RESOLVE_IN_ROOT)
+		folder, err := lookup.Open(root, path, unix.RESOLVE_IN_ROOT)
 		if err != nil {
 			continue
 		}

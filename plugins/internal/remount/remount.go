@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
-	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -111,7 +111,7 @@ func (s Sandbox) enter(path string, resolve uint64, do func(folder int) error) e
 		if err := errors.Join(unix.Unshare(unix.CLONE_FS), unix.Setns(int(s.Mounts.Fd()), unix.CLONE_NEWNS)); err != nil {
 			return err
 		}
-		sandbox, err := workdir.OpenAbsolute(cmp.Or(s.Inside, s.Path))
+		sandbox, err := lookup.OpenAbsolute(cmp.Or(s.Inside, s.Path))
 		if err != nil {
 			return err
 		}

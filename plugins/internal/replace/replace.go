@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 )
 
 const (
@@ -121,7 +121,7 @@ func openSecret(path string, owner int) (int, *unix.Statx_t, error) {
 	defer closeFD(top)
 	var info unix.Statx_t
 	var fs unix.Statfs_t
-	fd, err := workdir.Open(top, path, unix.RESOLVE_IN_ROOT)
+	fd, err := lookup.Open(top, path, unix.RESOLVE_IN_ROOT)
 	if err == nil {
 		if unix.Fstatfs(fd, &fs) == nil && fs.Type == unix.RAMFS_MAGIC && unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS|unix.STATX_MNT_ID, &info) == nil &&
 			info.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0 && info.Mode&unix.S_IFMT == unix.S_IFREG && int(info.Uid) == owner {

@@ -16,8 +16,8 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
-	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -130,7 +130,7 @@ const maxUserList = 1 << 20
 // readInRoot reads a user or group file that a container controls. Opening a pipe or a device can hang or have side effects,
 // so readInRoot checks the file's type first. It reads only up to the file's size, so it gets nothing from files in /proc.
 func readInRoot(top int, path string) ([]byte, error) {
-	found, err := workdir.Open(top, path, unix.RESOLVE_IN_ROOT)
+	found, err := lookup.Open(top, path, unix.RESOLVE_IN_ROOT)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}

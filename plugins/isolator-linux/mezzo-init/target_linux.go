@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
 )
 
@@ -25,7 +26,7 @@ func (r root) close() { _ = unix.Close(int(r)) }
 
 // open opens a path below the root, without any access to its contents.
 func (r root) open(path string) (int, error) {
-	return workdir.Open(int(r), path, unix.RESOLVE_IN_ROOT)
+	return lookup.Open(int(r), path, unix.RESOLVE_IN_ROOT)
 }
 
 // target opens the path of a mount point. It makes a folder, or a file, if nothing is there, and the folders above it.

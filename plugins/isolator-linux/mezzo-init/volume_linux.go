@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/internal/sys/lookup"
 	"github.com/mezzo-cluster/mezzo/internal/sys/workdir"
 )
 
@@ -125,7 +126,7 @@ func (t tree) checkPlace(path string, earlier []initproto.Mount) error {
 		return nil
 	}
 	top := earlier[i].Target // volumes are sorted, so this is the outermost one, and no volume can redirect its path
-	outer, err := workdir.OpenAbsolute(top)
+	outer, err := lookup.OpenAbsolute(top)
 	if err != nil {
 		return err
 	}
@@ -221,7 +222,7 @@ func volumeTarget(path, sandbox string, volume tree) (int, error) {
 		defer top.close()
 		return top.target("/"+below, folder)
 	}
-	target, err := workdir.OpenAbsolute(path)
+	target, err := lookup.OpenAbsolute(path)
 	if err != nil {
 		return -1, err
 	}

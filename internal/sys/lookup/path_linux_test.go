@@ -1,4 +1,4 @@
-package workdir
+package lookup
 
 import (
 	"errors"

@@ -1,4 +1,5 @@
-package workdir
+// Package lookup opens paths in which tasks can put links, and limits the time that those links take. It imports nothing else of ours.
+package lookup
 
 import (
 	"errors"
@@ -49,15 +50,4 @@ func retry(open func() (int, error)) (int, error) {
 		}
 	}
 	return -1, unix.EAGAIN
-}
-
-// StaysInside reports whether a path leads from the top of a volume to the mount that a file is on, without leaving the volume. If it doesn't,
-// anyone who can write to the volume could put another volume over programs that the container runs, perhaps as root.
-func StaysInside(volume int, path string, file int) bool {
-	found, err := Open(volume, path, unix.RESOLVE_BENEATH)
-	if err != nil {
-		return false
-	}
-	defer unix.Close(found) //nolint:errcheck // it only names the file
-	return SameMount(found, file)
 }

@@ -1,4 +1,4 @@
-package workdir
+package lookup
 
 import (
 	"errors"
@@ -20,6 +20,14 @@ func openFolder(t *testing.T, path string) int {
 	}
 	t.Cleanup(func() { _ = unix.Close(fd) })
 	return fd
+}
+
+func pathOf(t *rapid.T, fd int) string {
+	path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", fd))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // In any tree, Open finds the same file as the kernel, or fails for the same reason.
@@ -46,7 +54,7 @@ func TestOpenAgreesWithTheKernel(t *testing.T) {
 					return unix.Openat2(top, path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: scope})
 				})
 				got, err := Open(top, path, scope)
-				same := err == nil && SameFile(got, want)
+				same := err == nil && wantErr == nil && pathOf(t, got) == pathOf(t, want)
 				_, _ = unix.Close(got), unix.Close(want)
 				if !same && (err == nil || !errors.Is(err, wantErr)) && !errors.Is(errors.Join(err, wantErr), unix.EAGAIN) {
 					t.Fatalf("%s in scope %d: got another file or the error %v, want %v", path, scope, err, wantErr)
