@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -162,13 +163,13 @@ func (t task) doorLabels() map[string]string {
 	}
 	if len(ports) > 0 {
 		slices.Sort(ports)
-		labels[clusternet.RoutedLabel] = clusternet.FormatRouted(slices.Compact(ports))
+		labels[clusternet.RoutedLabel] = netlabel.FormatRouted(slices.Compact(ports))
 	}
 	if bindings := t.bindings(); len(bindings) > 0 {
-		labels[clusternet.BindLabel] = clusternet.FormatBindings(bindings)
+		labels[clusternet.BindLabel] = netlabel.FormatBindings(bindings)
 	}
 	if d := t.FrontDoor; d != nil {
-		labels[clusternet.FrontDoorLabel] = clusternet.FormatFrontDoor(doorForwards(d))
+		labels[clusternet.FrontDoorLabel] = netlabel.FormatFrontDoor(doorForwards(d))
 	}
 	return labels
 }

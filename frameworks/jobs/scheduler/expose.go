@@ -8,6 +8,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -40,7 +41,7 @@ func (t *Team) withExposures(l placement.Launch, info *mesos.TaskInfo) *mesos.Ta
 	exposures := t.exposures(l)
 	for _, network := range info.GetContainer().GetNetworkInfos() {
 		if network.GetName() == clusternet.Name && len(exposures) > 0 {
-			label := &mesos.Label{Key: new(clusternet.ExposeLabel), Value: new(clusternet.FormatExposures(exposures))}
+			label := &mesos.Label{Key: new(clusternet.ExposeLabel), Value: new(netlabel.FormatExposures(exposures))}
 			network.Labels = &mesos.Labels{Labels: append(network.GetLabels().GetLabels(), label)}
 		}
 	}

@@ -112,10 +112,11 @@ func (p Private) AddTo(labels map[string]string) {
 		return
 	}
 	labels[PrivateLabel] = p.String()
-	labels[RoutedLabel] = strings.TrimPrefix(withoutGuard(labels[RoutedLabel])+","+privateGuard, ",")
+	labels[RoutedLabel] = strings.TrimPrefix(WithoutGuard(labels[RoutedLabel])+","+privateGuard, ",")
 }
 
-func withoutGuard(routed string) string {
+// WithoutGuard returns the value of RoutedLabel without the entry that AddTo appends.
+func WithoutGuard(routed string) string {
 	if routed == privateGuard {
 		return ""
 	}
@@ -125,7 +126,7 @@ func withoutGuard(routed string) string {
 // ParsePrivate reads the value of PrivateLabel. Names are escaped with url.PathEscape.
 func ParsePrivate(value string) (Private, error) {
 	list, sealed := strings.CutSuffix(strings.TrimSpace(value), sealedSuffix)
-	networks, err := parseList(list, parsePrivateNetwork)
+	networks, err := ParseList(list, parsePrivateNetwork)
 	switch {
 	case err != nil:
 		return Private{}, err

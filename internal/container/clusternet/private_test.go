@@ -1,26 +1,8 @@
 package clusternet
 
 import (
-	"reflect"
 	"testing"
 )
-
-func TestPrivateNetworksSurviveFormatting(t *testing.T) {
-	t.Parallel()
-	private := Private{Networks: []PrivateNetwork{{"a/internal;sealed, b", false}, {"back", true}}, Sealed: true}
-	for _, routed := range [][]uint16{nil, {80, 81}} {
-		labels := map[string]string{RoutedLabel: FormatRouted(routed)}
-		private.AddTo(labels)
-		private.AddTo(labels)
-		got, err := ParseLabels(labels)
-		if want := (Labels{Routed: routed, Private: private}); err != nil || !reflect.DeepEqual(got, want) {
-			t.Errorf("got %v, %v; want %v", got, err, want)
-		}
-		if _, err := parseList(labels[RoutedLabel], parsePort); err == nil {
-			t.Errorf("a plugin that knows no private networks would accept %v", labels)
-		}
-	}
-}
 
 func TestWhoReachesWhom(t *testing.T) {
 	t.Parallel()

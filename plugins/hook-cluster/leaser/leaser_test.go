@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
@@ -340,7 +341,7 @@ func TestBlocksFollowTheTasks(t *testing.T) {
 
 func preview(principal string, n int) lease.Group {
 	private := clusternet.Private{Networks: []clusternet.PrivateNetwork{{Name: fmt.Sprint("pr-", n), Internal: true}}, Sealed: true}
-	return lease.GroupOf(principal, clusternet.Labels{Private: private})
+	return lease.GroupOf(principal, netlabel.Labels{Private: private})
 }
 
 // launch asks for a block for each group, and records that they all have the given number of misses on the agent "a".
@@ -425,7 +426,7 @@ func TestZonesOfOneTeamLeaveDocumentsToOthers(t *testing.T) {
 		for n := range clusternet.MaxPrivateNetworks {
 			private.Networks = append(private.Networks, clusternet.PrivateNetwork{Name: fmt.Sprint(n), Internal: true})
 		}
-		large := lease.GroupOf("shop", clusternet.Labels{Private: private})
+		large := lease.GroupOf("shop", netlabel.Labels{Private: private})
 		m.launch(0, large, preview("billing", 0))
 		data, _ := json.Marshal(request(1, want(large, 1500*64), want(preview("billing", 0), 2*64)))
 		m.Put(key(document.AgentEntry("a")), data)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 )
 
 // Agents on the same machine route to each other's containers. These prefixes let each agent recognize the others' devices.
@@ -31,7 +32,7 @@ func InstanceVethPrefix(instance string) string {
 // Container is what the filter must know about a container. There's no group field, because the address block determines the group.
 type Container struct {
 	Address netip.Addr
-	Labels  clusternet.Labels
+	Labels  netlabel.Labels
 	// Principal is only compared with the owner of a zone's block.
 	Principal string
 	// Forwards are the task's port mappings.

@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 	"github.com/mezzo-cluster/mezzo/test/leak"
@@ -286,7 +287,7 @@ func (m *machine) start(name, address string, labels map[string]string, forwards
 
 func (m *machine) attach(address string, labels map[string]string, forwards ...clusternet.Forward) container {
 	m.t.Helper()
-	parsed, err := clusternet.ParseLabels(labels)
+	parsed, err := netlabel.ParseLabels(labels)
 	must(m.t, err)
 	c := container{newSpace(m.t), Container{Address: netip.MustParseAddr(address), Labels: parsed, Forwards: forwards, Created: time.Now()}}
 	c.Principal = "shop" // the owner of testZones

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 )
 
@@ -37,7 +38,7 @@ func newZones(t *testing.T) (a, b *machine, outside space) {
 	leases := []lease.Lease{leaseOf(1), leaseOf(2)}
 	for n := range leases {
 		for _, zone := range testZones {
-			labels, err := clusternet.ParseLabels(privateLabel(zone))
+			labels, err := netlabel.ParseLabels(privateLabel(zone))
 			must(t, err)
 			prefix := netip.MustParsePrefix(addressIn(zone, n+1, 0) + "/27")
 			leases[n].Blocks = append(leases[n].Blocks, lease.Block{Group: lease.GroupOf("shop", labels), Prefix: prefix})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/lease"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
 	"github.com/mezzo-cluster/mezzo/sdk"
@@ -24,7 +25,7 @@ type record struct {
 	// Downloading is set while the container is connected only for its downloads.
 	Downloading bool `json:"downloading,omitempty"`
 
-	parsed clusternet.Labels
+	parsed netlabel.Labels
 }
 
 type forward struct {
@@ -46,7 +47,7 @@ func recordFor(s isolator.Spec) (*record, error) {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "the task asks for the address %s, but network %q chooses its containers' addresses: "+
 			"remove the address from the task", asked.Addresses[0], clusternet.Name)
 	}
-	parsed, err := clusternet.ParseLabels(asked.Labels)
+	parsed, err := netlabel.ParseLabels(asked.Labels)
 	if err != nil {
 		return nil, sdk.Errorf(sdk.InvalidArgument, "network %q: %w", clusternet.Name, err)
 	}

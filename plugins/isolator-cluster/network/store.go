@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet/netlabel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -77,7 +77,7 @@ func (s store) load(c isolator.Container) (*record, error) {
 	if !r.Address.Is4() {
 		return nil, fmt.Errorf("%s has no address", file)
 	}
-	if r.parsed, err = clusternet.ParseLabels(r.Labels); err != nil {
+	if r.parsed, err = netlabel.ParseLabels(r.Labels); err != nil {
 		return nil, fmt.Errorf("decode %s: %w", file, err)
 	}
 	return &r, nil
