@@ -2,14 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
-
-	"github.com/mezzo-cluster/mezzo/sdk/allocator"
-	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
 // A figure is the median of so many rounds, or of fewer, but not fewer than the least, when they take long.
@@ -19,7 +15,7 @@ const (
 	longRounds  = 5 * time.Second
 )
 
-// allocatorFigures has the median times of one way to run the allocator.
+// allocatorFigures has the median times.
 type allocatorFigures struct {
 	First float64 `json:"first_allocation_ms"`
 	Cycle float64 `json:"cycle_1pct_ms"`
@@ -33,9 +29,8 @@ func newAllocator(r *report, bin *string) *cobra.Command {
 proposed and accepted. Then it times one cycle after 1% of the agents have changed. Each result is
 the median of many rounds.
 
-The allocator is measured both alone and in a master. Alone, agents gain resources and every
-proposal is accepted. In a master, tasks end, and the time includes the state machine's work on
-those tasks and on the proposals, up to encoding the offers for the frameworks.`,
+The allocator works for a master. The time includes the state machine's work on the tasks that have
+ended and on the proposals, up to encoding the offers for the frameworks.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), 10*time.Minute)
 			defer cancel()
@@ -44,10 +39,6 @@ those tasks and on the proposals, up to encoding the offers for the frameworks.`
 				return err
 			}
 			defer process.close()
-			alone, err := measureAlone(ctx, process, agents, frameworks, roles)
-			if err != nil {
-				return err
-			}
 			inMaster, err := measureInMaster(ctx, process, agents, frameworks, roles)
 			if err != nil {
 				return err
@@ -55,36 +46,13 @@ those tasks and on the proposals, up to encoding the offers for the frameworks.`
 			return r.print([]string{
 				fmt.Sprintf("%d agents of 24 cpus, %d frameworks in %d roles; TLS between host and plugin", agents, frameworks, roles),
 				"the master without registry, authorizer and sockets",
-			}, []figure{
-				{"plugin", "ms", alone, ""},
-				{"master_plugin", "ms", inMaster, ""},
-			})
+			}, []figure{{"master_plugin", "ms", inMaster, ""}})
 		},
 	}
 	cmd.Flags().IntVar(&agents, "agents", agents, "how many agents the cluster has")
 	cmd.Flags().IntVar(&frameworks, "frameworks", frameworks, "how many frameworks")
 	cmd.Flags().IntVar(&roles, "roles", roles, "how many roles the frameworks are in")
 	return cmd
-}
-
-// measureAlone measures the allocator with nothing around it.
-func measureAlone(ctx context.Context, process *pluginProcess, agents, frameworks, roles int) (f allocatorFigures, err error) {
-	all, snapshot, err := benchCluster(agents, frameworks, roles)
-	if err != nil {
-		return f, err
-	}
-	p := newPluginAllocator(process)
-	f.First, err = timeRounds(func(int) (func() error, error) {
-		return func() error { return p.begin(ctx, snapshot, agents) }, p.halt(ctx)
-	})
-	if err != nil {
-		return f, err
-	}
-	f.Cycle, err = timeRounds(func(round int) (func() error, error) {
-		us, err := grow(all, round)
-		return func() error { return p.update(ctx, us, len(us)) }, err
-	})
-	return f, errors.Join(err, p.halt(ctx))
 }
 
 // measureInMaster measures the allocator at work for a master.
@@ -123,43 +91,4 @@ func timeRounds(prepare func(round int) (func() error, error)) (float64, error) 
 		took = append(took, time.Since(began))
 	}
 	return quantilesOf(took).P50, nil
-}
-
-func benchCluster(agents, frameworks, roles int) ([]allocator.Agent, allocator.Snapshot, error) {
-	s := allocator.Snapshot{Sequence: 1}
-	for i := range frameworks {
-		s.Updates = append(s.Updates, allocator.FrameworkAdded{Framework: allocator.Framework{
-			ID: fmt.Sprintf("framework-%03d", i), Name: "bench", Roles: []string{fmt.Sprintf("role-%02d", i%roles)}, Active: true,
-			Capabilities: allocator.Capabilities{MultiRole: true, ReservationRefinement: true},
-		}})
-	}
-	var all []allocator.Agent
-	for i := range agents {
-		total, err := resource.Parse("cpus:24;mem:4096;disk:4096;ports:[31000-32000]", "*")
-		if err != nil {
-			return nil, s, err
-		}
-		all = append(all, allocator.Agent{
-			ID: fmt.Sprintf("agent-%06d", i), Hostname: fmt.Sprintf("host-%d", i), Total: total, Active: true,
-			Capabilities: allocator.AgentCapabilities{MultiRole: true, HierarchicalRole: true, ReservationRefinement: true},
-		})
-		s.Updates = append(s.Updates, allocator.AgentAdded{Agent: all[i]})
-	}
-	return all, s, nil
-}
-
-// grow has every hundredth agent grow, in each round other ones.
-func grow(all []allocator.Agent, round int) ([]allocator.Update, error) {
-	more, err := resource.Parse("cpus:1;mem:128;disk:128", "*")
-	if err != nil {
-		return nil, err
-	}
-	var us []allocator.Update
-	for i := round % 100; i < len(all); i += 100 {
-		if all[i].Total, err = all[i].Total.Add(more); err != nil {
-			return nil, err
-		}
-		us = append(us, allocator.AgentChanged{Agent: all[i]})
-	}
-	return us, nil
 }

@@ -7,13 +7,11 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sync"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginallocator "github.com/mezzo-cluster/mezzo/host/internal/plugin/allocator"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
-	"github.com/mezzo-cluster/mezzo/sdk/allocator"
 )
 
 // pluginProcess is the allocator's process.
@@ -114,94 +112,3 @@ func (d *driver) halt(context.Context) error {
 	}
 	return nil
 }
-
-// pluginAllocator drives the allocator's process, and accepts what it proposes.
-type pluginAllocator struct {
-	driver *driver
-	seq    uint64
-
-	mu       sync.Mutex
-	snapshot allocator.Snapshot
-	accepted int
-	more     chan struct{}
-}
-
-func newPluginAllocator(process *pluginProcess) *pluginAllocator {
-	p := &pluginAllocator{more: make(chan struct{}, 1)}
-	p.driver = process.driver(p)
-	return p
-}
-
-func (p *pluginAllocator) begin(ctx context.Context, s allocator.Snapshot, proposals int) error {
-	p.snapshot, p.seq = s, s.Sequence
-	if err := p.driver.begin(ctx); err != nil {
-		return err
-	}
-	return p.wait(ctx, proposals)
-}
-
-func (p *pluginAllocator) update(ctx context.Context, us []allocator.Update, proposals int) error {
-	for _, u := range us {
-		p.seq++
-		p.driver.Update(p.seq, u)
-	}
-	return p.wait(ctx, proposals)
-}
-
-// wait waits until so many proposals have been accepted, and begins to count anew.
-func (p *pluginAllocator) wait(ctx context.Context, proposals int) error {
-	for {
-		p.mu.Lock()
-		n := p.accepted
-		if n >= proposals {
-			p.accepted = 0
-		}
-		p.mu.Unlock()
-		if n >= proposals {
-			return nil
-		}
-		select {
-		case <-p.more:
-		case <-ctx.Done():
-			return fmt.Errorf("%d of %d allocations were proposed: %w", n, proposals, ctx.Err())
-		}
-	}
-}
-
-func (p *pluginAllocator) halt(ctx context.Context) error { return p.driver.halt(ctx) }
-
-// Pause implements what the driver needs of a master.
-func (p *pluginAllocator) Pause(context.Context) error { return nil }
-
-// Snapshot implements what the driver needs of a master.
-func (p *pluginAllocator) Snapshot() allocator.Snapshot { return p.snapshot }
-
-// Ready implements what the driver needs of a master.
-func (p *pluginAllocator) Ready(context.Context, uint64) error { return nil }
-
-// Propose implements what the driver needs of a master: everything is accepted.
-func (p *pluginAllocator) Propose(_ context.Context, generation uint64, proposed []allocator.Allocation) error {
-	p.driver.Answer(generation, accept(proposed))
-	p.mu.Lock()
-	p.accepted += len(proposed)
-	p.mu.Unlock()
-	select {
-	case p.more <- struct{}{}:
-	default:
-	}
-	return nil
-}
-
-func accept(proposed []allocator.Allocation) []allocator.Answer {
-	answers := make([]allocator.Answer, len(proposed))
-	for i, a := range proposed {
-		answers[i] = allocator.Answer{ID: a.ID, OfferID: fmt.Sprintf("bench-O%d", a.ID)}
-	}
-	return answers
-}
-
-// Rescind does nothing: in this benchmark, no offer is outstanding.
-func (*pluginAllocator) Rescind(context.Context, uint64, []allocator.Rescission) error { return nil }
-
-// TakeBack implements pluginallocator.Master.
-func (*pluginAllocator) TakeBack(context.Context, uint64, []allocator.Notice) error { return nil }

@@ -6,12 +6,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
 )
 
-func TestMasterGetsAllTasks(t *testing.T) {
-	if _, err := masterBytesPerTask(2 * tasksPerAgent); err != nil {
-		t.Error(err)
-	}
-}
-
 func TestAgentHasRoomForAllTasks(t *testing.T) {
 	const tasks = 5000
 	has, err := resource.Parse(resourcesFor(tasks), "*")

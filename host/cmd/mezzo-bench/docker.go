@@ -73,10 +73,6 @@ func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, contain
 			return docker.command(ctx, "run", "--rm", "--cpu-shares", "102", "--memory", "32m", image)
 		},
 	}
-	_, err = c.mezzo(ctx, append(c.asMember(), "run", "/bin/true")...)
-	if err != nil && strings.Contains(err.Error(), "members of a team run jobs") { // in Mezzo 0.2, only administrators can use 'mezzo run'
-		delete(ways, "mezzo_job")
-	}
 	names := slices.Sorted(maps.Keys(ways))
 	starts, ends := map[string][]float64{}, map[string][]float64{}
 	for range containers + 1 { // round 0 pulls the image and sets up each network

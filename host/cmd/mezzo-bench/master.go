@@ -1,18 +1,10 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"io"
-	"net/http"
-	"net/http/httptest"
-	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
-
-	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
 // busyMaster measures a master whose frameworks launch tasks on simulated agents.
@@ -61,9 +53,8 @@ func (b *busyMaster) flood(ctx context.Context, l *load, tasks, perAccept int) (
 func newMaster(r *report, bin *string) *cobra.Command {
 	b, tasks, perAccept := &busyMaster{masters: masters{defaults: true}}, 0, 0
 	cmd := b.command(r, bin, "master", "Measure how many tasks a master handles, and how quickly", func(ctx context.Context) ([]figure, error) {
-		posts, err := barePosts(ctx, b.frameworks*callsPerFramework, tasks)
-		l, startErr := b.start(ctx)
-		if err := cmp.Or(err, startErr); err != nil {
+		l, err := b.start(ctx)
+		if err != nil {
 			return nil, err
 		}
 		progress("launching %d tasks a second", b.rate)
@@ -74,8 +65,6 @@ func newMaster(r *report, bin *string) *cobra.Command {
 		rate, master, own, err := b.flood(ctx, l, tasks, perAccept)
 		return []figure{
 			{"tasks_per_second", "1/s", rate, ""},
-			{"posts_per_second", "1/s", posts, ""},
-			{"tasks_per_post", "", rate / posts, "0.17; with opa 0.14"},
 			{"master_cpu_us_per_task", "µs", master, ""},
 			{"load_cpu_us_per_task", "µs", own, ""},
 			{"accept_to_running_ms", "ms", latency, "p99 10; with opa 20"},
@@ -85,29 +74,4 @@ func newMaster(r *report, bin *string) *cobra.Command {
 	countFlag(cmd, &tasks, "tasks", 200_000, "number of tasks to launch as fast as possible")
 	countFlag(cmd, &perAccept, "per-accept", defaultPerAccept, "how many of them each ACCEPT has")
 	return cmd
-}
-
-// barePosts sends n acknowledgements to a server that only reads them, and returns how many it took a second.
-func barePosts(ctx context.Context, clients, n int) (float64, error) {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, _ = io.Copy(io.Discard, r.Body)
-		w.WriteHeader(http.StatusAccepted)
-	}))
-	defer server.Close()
-	id := "c0ffee00-0000-4000-8000-000000000000"
-	s := &testScheduler{url: server.URL, stream: id, id: &mesos.FrameworkID{Value: &id}}
-	status := &mesos.TaskStatus{AgentId: &mesos.AgentID{Value: &id}, TaskId: &mesos.TaskID{Value: &id}, Uuid: make([]byte, 16)}
-	var sent atomic.Int64
-	var all errgroup.Group
-	began := time.Now()
-	for range clients {
-		all.Go(func() (err error) {
-			for err == nil && sent.Add(1) <= int64(n) {
-				err = s.acknowledge(ctx, status)
-			}
-			return err
-		})
-	}
-	err := all.Wait()
-	return float64(n) / time.Since(began).Seconds(), err
 }

@@ -16,11 +16,10 @@ const idle = 5 * time.Second
 func newMemory(r *report, bin *string) *cobra.Command {
 	c := &defaultCluster{}
 	cmd := &cobra.Command{
-		Use: "memory", Short: "Measure memory used by the daemons, each task, and the master's state",
+		Use: "memory", Short: "Measure memory used by the daemons and each task",
 		Long: `Measures the resident memory of an idle master, job scheduler and agent. Then it runs a team's
 service of sleeping tasks with an image, and measures the growth in proportional set size (PSS) of the
-agent, its plugins, and each task's mezzo-init, but not sleep itself. Finally, it loads 100,000
-tasks into an in-process copy of the master's state machine.`,
+agent, its plugins, and each task's mezzo-init, but not sleep itself.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return c.run(cmd.Context(), r, *bin, c.measureMemory) },
 	}
 	countFlag(cmd, &c.tasks, "tasks", 50, "how many tasks to have running")
@@ -43,7 +42,6 @@ func (c *defaultCluster) measureMemory(ctx context.Context) ([]figure, error) {
 	}
 	time.Sleep(idle)
 	_, after, agentErr := c.memory("agent")
-	perTask, err := masterBytesPerTask(100_000)
 	return []figure{
 		{"master_rss_mib", "MiB", master.rss, ""},
 		{"master_with_plugins_rss_mib", "MiB", masterWithPlugins.rss, ""},
@@ -52,6 +50,5 @@ func (c *defaultCluster) measureMemory(ctx context.Context) ([]figure, error) {
 		{"agent_with_plugins_rss_mib", "MiB", before.rss, ""},
 		{"agent_with_plugins_pss_mib", "MiB", before.pss, ""},
 		{"per_task_pss_mib", "MiB", (after.pss - before.pss) / float64(c.tasks), "4"},
-		{"master_bytes_per_task", "bytes", perTask, "1500"},
-	}, cmp.Or(agentErr, err)
+	}, agentErr
 }

@@ -139,7 +139,7 @@ func together(containers []*libcni.RuntimeConf, f func(*libcni.RuntimeConf) erro
 
 // launchConnected launches and kills tasks on the bridge, and returns how many seconds each of that took.
 func launchConnected(ctx context.Context, c *defaultCluster, n int) (launch, destroy float64, err error) {
-	s, err := c.subscribe(ctx, "root")
+	s, err := c.subscribe(ctx)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -208,7 +208,6 @@ func (s *testScheduler) awaitAll(ctx context.Context, n int, want mesos.TaskStat
 		switch status.GetState() {
 		case want:
 			reached++
-			s.updated = e.at
 		case mesos.TaskState_TASK_STARTING, mesos.TaskState_TASK_RUNNING:
 		default:
 			return fmt.Errorf("task %s: %s: %s", status.GetTaskId().GetValue(), status.GetState(), status.GetMessage())

@@ -34,7 +34,6 @@ type testScheduler struct {
 	events        chan stamped
 	body          io.Closer
 	offers        []*mesos.Offer // those that next has seen
-	updated       time.Time      // when the last update that awaitAll waited for arrived
 }
 
 // keptAlive keeps enough connections for frameworks that make several calls at a time.
@@ -47,8 +46,8 @@ type stamped struct {
 	err   error
 }
 
-// subscribe adds a framework of the administrator, whose tasks run as user.
-func (c *defaultCluster) subscribe(ctx context.Context, user string) (*testScheduler, error) {
+// subscribe adds a framework of the administrator, whose tasks run as root.
+func (c *defaultCluster) subscribe(ctx context.Context) (*testScheduler, error) {
 	secret, err := os.ReadFile(c.path("admin-secret"))
 	if err != nil {
 		return nil, err
@@ -59,7 +58,7 @@ func (c *defaultCluster) subscribe(ctx context.Context, user string) (*testSched
 		authorization: basicAuth(clusterAdmin, string(bytes.TrimSpace(secret))),
 	}
 	return s.subscribe(ctx, &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
-		User: &user, Name: proto.String("bench"), Principal: proto.String(clusterAdmin), Checkpoint: proto.Bool(true),
+		User: new("root"), Name: proto.String("bench"), Principal: proto.String(clusterAdmin), Checkpoint: proto.Bool(true),
 	}})
 }
 
