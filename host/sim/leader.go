@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/mezzo-cluster/mezzo/host/internal/loop/effect"
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"google.golang.org/protobuf/proto"
 )
 
 // leader is the process of a leading master. It lasts for one epoch.
@@ -106,7 +107,7 @@ func (l *leader) round() {
 	over := false
 	for _, ev := range events {
 		l.w.steps++
-		l.w.traceMasterEvent(l.name, ev)
+		l.w.traceEvent(l.name, "master", ev)
 		l.check.before(ev)
 		effects = append(effects, l.m.Step(l.w.at(l.w.skew), ev)...)
 		if n := l.m.Touched(); n > l.w.plan.master.StepBudget {
@@ -119,7 +120,7 @@ func (l *leader) round() {
 	l.state = l.m.State()
 	for _, e := range effects {
 		l.w.effects++
-		l.w.traceMasterEffect(l.name, e)
+		l.w.traceEffect(l.name, "master", e)
 	}
 	if err := l.exec.Run(background(), effects); err != nil {
 		l.w.violate("%s: %v", l.name, err)

@@ -140,23 +140,3 @@ func (s *client) answerInverse(o *mesos.InverseOffer) {
 	}
 	s.call(call)
 }
-
-// traceMaintenance records an operator's request about maintenance, and reports any other event as unknown.
-func (w *world) traceMaintenance(t func(string) *tracer, event master.Event) {
-	switch e := event.(type) {
-	case master.DrainAgent:
-		t("DrainAgent").str("agent", e.Agent).end()
-	case master.AnnounceDrain:
-		t("AnnounceDrain").str("agent", e.Agent).dur("timeout", e.Timeout).end()
-	case master.WithdrawDrainNotice:
-		t("WithdrawDrainNotice").str("agent", e.Agent).end()
-	case master.DeactivateAgent:
-		t("DeactivateAgent").str("agent", e.Agent).end()
-	case master.ReactivateAgent:
-		t("ReactivateAgent").str("agent", e.Agent).end()
-	case master.ChangeMaintenance:
-		t("ChangeMaintenance").num("action", uint64(e.Action)).str("machine", e.Machines[0].Hostname).end()
-	default:
-		w.violate("unknown event %T", e)
-	}
-}

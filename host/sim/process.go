@@ -87,7 +87,7 @@ func (p *process) round() {
 	var effects []agent.Effect
 	for _, ev := range events {
 		p.w.steps++
-		p.w.traceAgentEvent(p.name, ev)
+		p.w.traceEvent(p.name, "agent", ev)
 		p.check.before(ev)
 		did := p.step(ev)
 		p.check.stepped(ev, did)
@@ -95,7 +95,7 @@ func (p *process) round() {
 	}
 	for _, e := range effects {
 		p.w.effects++
-		p.w.traceAgentEffect(p.name, e)
+		p.w.traceEffect(p.name, "agent", e)
 	}
 	if err := p.exec.Run(background(), effects); err != nil && !p.dead {
 		// The daemon exits. Its containers keep running.

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/master"
@@ -61,7 +60,7 @@ func (w *world) apply(p *proposal) bool {
 		w.violate("%s proposes an invalid registry change: %v", p.from.name, err)
 		return false
 	}
-	w.trace.begin("registry", "apply").num("id", p.id).str("op", opName(p.op)).end()
+	w.trace.begin("registry", "apply").num("id", p.id).typed("op", p.op).end()
 	w.checkRegistry()
 	w.checkLeaving(p.op)
 	if p, ok := p.op.(registry.Prune); ok {
@@ -117,34 +116,4 @@ func (w *world) checkRegistry() {
 		_, gone := w.registry.Gone[id]
 		in(id, true, gone)
 	}
-}
-
-func opName(op registry.Op) string {
-	switch o := op.(type) {
-	case registry.AdmitAgent:
-		return "admit " + o.ID
-	case registry.UpdateAgent:
-		return "update " + o.ID
-	case registry.MarkUnreachable:
-		return "unreachable " + o.ID
-	case registry.MarkReachable:
-		return "reachable " + o.ID
-	case registry.MarkGone:
-		return "gone " + o.ID
-	case registry.RemoveAgent:
-		return "remove " + o.ID
-	case registry.PutFramework:
-		return fmt.Sprintf("put framework %s %+v", o.ID, o.Framework)
-	case registry.RemoveFramework:
-		return "remove framework " + o.ID
-	case registry.PutRoles:
-		return fmt.Sprintf("roles %v", o)
-	case registry.Prune:
-		return "prune"
-	case registry.PutMember:
-		return "member " + o.ID
-	case registry.PutSecret:
-		return "secret"
-	}
-	return fmt.Sprintf("%T", op)
 }
