@@ -79,8 +79,8 @@ func SameFile(a, b int) bool {
 	return err == nil && first.Dev == second.Dev && first.Ino == second.Ino && SameMount(a, b)
 }
 
-// StaysInside reports whether a path leads from the top of a volume to the mount that a file is on, without leaving the volume. If it doesn't,
-// anyone who can write to the volume could put another volume over programs that the container runs, perhaps as root.
+// StaysInside reports whether a path leads from the top of a volume to the mount that a file is on, without leaving the volume. If it
+// doesn't, anyone who can write to the volume could put another volume over programs that the container runs, perhaps as root.
 func StaysInside(volume int, path string, file int) bool {
 	found, err := lookup.Open(volume, path, unix.RESOLVE_BENEATH)
 	if err != nil {

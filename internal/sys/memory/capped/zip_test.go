@@ -30,7 +30,8 @@ func TestZipThatLies(t *testing.T) {
 	end := archive[bytes.LastIndex(archive, []byte("PK\x06\x06")):]
 	binary.LittleEndian.PutUint64(end[32:], 1) // files
 	binary.LittleEndian.PutUint64(end[40:], 1) // bytes
-	if _, err := Zip(memory.Min, bytes.NewReader(archive), int64(len(archive))); err == nil || !strings.Contains(err.Error(), "more than 24 MiB") {
+	_, err := Zip(memory.Min, bytes.NewReader(archive), int64(len(archive)))
+	if err == nil || !strings.Contains(err.Error(), "more than 24 MiB") {
 		t.Errorf("got %v", err)
 	}
 }
