@@ -3,7 +3,7 @@
 // Package flow deletes the conntrack entries (flows) that a forwarded port has redirected. The kernel consults the firewall only
 // for a flow's first packet. So when a port gets a new owner, leftover flows would keep sending clients to the old owner's address.
 //
-// It imports only the SDK, internal/turn and golang.org/x/sys/unix.
+// It imports only the SDK, internal/turn, mdlayher/netlink and golang.org/x/sys/unix.
 package flow
 
 import (
@@ -12,8 +12,8 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"syscall"
 
+	"github.com/mdlayher/netlink"
 	"golang.org/x/sys/unix"
 )
 
@@ -55,27 +55,33 @@ func DeleteRedirected(match func(port uint64, to netip.Addr) bool) error {
 // deleteListed sends a request that lists flows, and deletes the matching flows. A task can fill the kernel's table
 // with hundreds of thousands of flows, so deleteListed keeps only a few in memory at a time.
 func deleteListed(request []byte, match func(Flow) bool) error {
-	var sockets [2]int // one socket lists and one deletes, because a socket that is receiving a list can't take other replies
+	var sockets [2]*netlink.Conn // one socket lists and one deletes, because a socket that is receiving a list can't take other replies
 	for n := range sockets {
-		fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_NETFILTER)
+		socket, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{MessageBufferSize: 64 << 10})
 		if err != nil {
 			return fmt.Errorf("open a netlink socket: %w", err)
 		}
-		defer unix.Close(fd) //nolint:errcheck // the kernel's replies report any failure
-		sockets[n] = fd
+		defer socket.Close() //nolint:errcheck // the kernel's replies report any failure
+		sockets[n] = socket
 	}
-	list, reply := make([]byte, 64<<10), make([]byte, 4<<10)
+	list := netlink.Message{Header: netlink.Header{Type: getFlows, Flags: netlink.Request | netlink.Dump}, Data: request}
+	if _, err := sockets[0].Send(list); err != nil {
+		return err
+	}
 	var failed error // the first error; keep deleting, so that one container's flow can't block the others
-	err := askNetfilter(sockets[0], getFlows, unix.NLM_F_DUMP, request, list, func(flow []byte) {
-		if parsed, ok := parse(flow); !ok || !match(parsed) {
-			return
+	for flow, err := range sockets[0].ReceiveIter() {
+		if err != nil {
+			return errors.Join(err, failed)
 		}
-		err := askNetfilter(sockets[1], deleteFlow, unix.NLM_F_ACK, flow, reply, func([]byte) {})
-		if !errors.Is(err, unix.ENOENT) { // ENOENT means that the flow has just expired
+		if parsed, ok := parse(flow.Data); !ok || !match(parsed) {
+			continue
+		}
+		flow.Header = netlink.Header{Type: deleteFlow, Flags: netlink.Request | netlink.Acknowledge}
+		if _, err := sockets[1].Execute(flow); !errors.Is(err, unix.ENOENT) { // ENOENT means that the flow has just expired
 			failed = cmp.Or(failed, err)
 		}
-	})
-	return errors.Join(err, failed)
+	}
+	return failed
 }
 
 // onlyRedirected returns the body of a request that lists the redirected flows. Old kernels ignore the filter, and list all flows.
@@ -83,36 +89,6 @@ func onlyRedirected() []byte {
 	body := binary.NativeEndian.AppendUint16(make([]byte, familyHeader), unix.NLA_HDRLEN+4)
 	body = binary.NativeEndian.AppendUint16(body, flowStatus)
 	return binary.BigEndian.AppendUint32(body, statusRedirected)
-}
-
-// askNetfilter sends a request, and passes each message of the answer to a function.
-func askNetfilter(socket int, kind, flags uint16, body, buffer []byte, each func([]byte)) error {
-	request := make([]byte, unix.NLMSG_HDRLEN, unix.NLMSG_HDRLEN+len(body))
-	binary.NativeEndian.PutUint32(request, uint32(cap(request))) //nolint:gosec // it's short
-	binary.NativeEndian.PutUint16(request[4:], kind)
-	binary.NativeEndian.PutUint16(request[6:], flags|unix.NLM_F_REQUEST)
-	if _, err := unix.Write(socket, append(request, body...)); err != nil {
-		return err
-	}
-	for {
-		n, err := unix.Read(socket, buffer)
-		if err != nil {
-			return err
-		}
-		messages, err := syscall.ParseNetlinkMessage(buffer[:n])
-		if err != nil {
-			return err
-		}
-		for _, m := range messages {
-			if m.Header.Type == unix.NLMSG_DONE || m.Header.Type == unix.NLMSG_ERROR {
-				if code := -binary.NativeEndian.Uint32(m.Data); code != 0 {
-					return syscall.Errno(code)
-				}
-				return nil
-			}
-			each(m.Data)
-		}
-	}
 }
 
 // parse decodes a conntrack message. It returns false if the flow's status or addresses are missing.

@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mdlayher/netlink"
+
 	"github.com/mezzo-cluster/mezzo/sdk"
 )
 
@@ -42,11 +44,11 @@ func TakeSlot(path, instance, principal string, containers uint32) error {
 		return Visible(err)
 	}
 	defer namespace.Close() //nolint:errcheck // nothing is written through it
-	socket, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
+	socket, err := netlink.Dial(unix.NETLINK_ROUTE, nil)
 	if err != nil {
 		return Visible(fmt.Errorf("open a netlink socket: %w", err))
 	}
-	defer unix.Close(socket) //nolint:errcheck // all requests have been answered
+	defer socket.Close() //nolint:errcheck // all requests have been answered
 	slots := min(containers+MaxLingering, slotsPerPrincipal)
 	first, start := firstSlot(instance, principal), rand.N(slots) //nolint:gosec // it only shortens the search
 	for n := range slots {
@@ -65,36 +67,16 @@ func TakeSlot(path, instance, principal string, containers uint32) error {
 }
 
 // setNamespaceID returns EEXIST if another namespace has the ID.
-func setNamespaceID(socket int, namespace *os.File, id uint32) error {
-	type attribute struct {
-		unix.RtAttr
-		Value uint32
-	}
-	request := struct {
-		unix.NlMsghdr
-		Family     [4]byte // unspecified, and padding
-		Attributes [2]attribute
-	}{
-		NlMsghdr: unix.NlMsghdr{Type: unix.RTM_NEWNSID, Flags: unix.NLM_F_REQUEST | unix.NLM_F_ACK},
-		Attributes: [2]attribute{
-			{unix.RtAttr{Len: unix.SizeofRtAttr + 4, Type: unix.NETNSA_NSID}, id},
-			{unix.RtAttr{Len: unix.SizeofRtAttr + 4, Type: unix.NETNSA_FD}, uint32(namespace.Fd())}, //nolint:gosec // a descriptor
-		},
-	}
-	request.Len = uint32(binary.Size(request)) //nolint:gosec // a few bytes
-	message, err := binary.Append(nil, binary.NativeEndian, request)
+func setNamespaceID(socket *netlink.Conn, namespace *os.File, id uint32) error {
+	encoder := netlink.NewAttributeEncoder()
+	encoder.Uint32(unix.NETNSA_NSID, id)
+	encoder.Uint32(unix.NETNSA_FD, uint32(namespace.Fd())) //nolint:gosec // a descriptor
+	attributes, err := encoder.Encode()
 	if err != nil {
 		return err
 	}
-	if _, err := unix.Write(socket, message); err != nil {
-		return err
-	}
-	var answer [unix.SizeofNlMsghdr + 4]byte // up to the error's number; the kernel drops the rest
-	if _, err := unix.Read(socket, answer[:]); err != nil {
-		return err
-	}
-	if errno := -binary.NativeEndian.Uint32(answer[unix.SizeofNlMsghdr:]); errno != 0 {
-		return unix.Errno(errno)
-	}
-	return nil
+	family := make([]byte, 4) // unspecified, and padding
+	header := netlink.Header{Type: unix.RTM_NEWNSID, Flags: netlink.Request | netlink.Acknowledge}
+	_, err = socket.Execute(netlink.Message{Header: header, Data: append(family, attributes...)})
+	return err
 }
