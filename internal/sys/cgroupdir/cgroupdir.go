@@ -1,4 +1,4 @@
-// Package cgroupdir creates and lists the folders of cgroups, which other programs may remove at any time.
+// Package cgroupdir creates, lists and removes the folders of cgroups, which other programs may remove at any time.
 package cgroupdir
 
 import (

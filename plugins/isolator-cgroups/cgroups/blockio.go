@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -62,7 +63,7 @@ func (b blockIO) list() []isolator.DeviceIO {
 // countBlockIO makes version 1 count what containers read and write. Since Linux 6.10, it does so only for disks that had a limit at some
 // time, in whichever cgroup.
 func countBlockIO(base, root string) error {
-	defer removeEmpty(base, root)
+	defer cgroupdir.RemoveEmpty(base, root)
 	folder := filepath.Join(base, root)
 	disks, err := filepath.Glob("/sys/block/*")
 	for _, disk := range disks {

@@ -23,6 +23,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
@@ -37,7 +38,7 @@ type hierarchy interface {
 	apply(g group, s settings, fresh bool) error
 	// allow restricts a container to the devices that a rule allows. The rules start with usualDevices.
 	allow(g group, rules []rule) error
-	// remove tries to remove a container's cgroups. If it returns errBusy, call it again.
+	// remove tries to remove a container's cgroups. If it returns cgroupdir.ErrBusy, call it again.
 	remove(g group) error
 	// removeParents removes the parents that are empty.
 	removeParents(g group)
@@ -324,7 +325,7 @@ func (i *Isolator) raiseScores(g group, score int) {
 	if score == 0 {
 		return
 	}
-	pids, _ := members(i.hierarchy.pids(i.hierarchy.place(g))) // the container may have ended, and so may each process
+	pids, _ := cgroupdir.Members(i.hierarchy.pids(i.hierarchy.place(g))) // the container may have ended, and so may each process
 	for _, pid := range pids {
 		if folder := "/proc/" + strconv.Itoa(pid); count(folder, "oom_score_adj") < int64(score) {
 			_ = write(folder, "oom_score_adj", int64(score))
@@ -424,7 +425,7 @@ func (i *Isolator) remove(ctx context.Context, g group) error {
 				i.classes.release(g.path())
 			}
 			return nil
-		case !errors.Is(err, errBusy):
+		case !errors.Is(err, cgroupdir.ErrBusy):
 			return withCode(err)
 		}
 		if pause.Wait(ctx) != nil {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
@@ -161,7 +162,7 @@ func (i *Isolator) end(g group, why isolator.Limitation) {
 			i.evict(m, why)
 		}
 	}
-	if err := killMembers(i.hierarchy.memory(g)); err != nil {
+	if err := cgroupdir.Kill(i.hierarchy.memory(g)); err != nil {
 		i.log.Warn("can't end a container that has too much memory", "container", g.id, "error", err)
 	}
 }

@@ -241,14 +241,14 @@ func (h *separate) limitBuffers(folder string, s settings) error {
 func (h *separate) remove(g group) error {
 	var errs error
 	for _, at := range h.all {
-		errs = errors.Join(errs, removeFolder(h.in(at, g)))
+		errs = errors.Join(errs, cgroupdir.Remove(h.in(at, g)))
 	}
 	return errs
 }
 
 func (h *separate) removeParents(g group) {
 	for _, at := range h.all {
-		if !removeEmpty(at, g.parent()) {
+		if !cgroupdir.RemoveEmpty(at, g.parent()) {
 			return // other containers have cgroups in all of them
 		}
 	}

@@ -146,8 +146,8 @@ func (h *unified) applySwap(folder string, s settings) error {
 
 func (h *unified) remove(g group) error {
 	folder := h.memory(g)
-	err := removeFolder(folder)
-	if errors.Is(err, errBusy) {
+	err := cgroupdir.Remove(folder)
+	if errors.Is(err, cgroupdir.ErrBusy) {
 		// Let the kernel kill processes that fork as fast as they are killed.
 		if e := writeText(folder, "cgroup.kill", "1"); e != nil && !errors.Is(e, os.ErrNotExist) {
 			err = errors.Join(err, e)
@@ -156,7 +156,7 @@ func (h *unified) remove(g group) error {
 	return err
 }
 
-func (h *unified) removeParents(g group) { _ = removeEmpty(h.base, g.parent()) }
+func (h *unified) removeParents(g group) { _ = cgroupdir.RemoveEmpty(h.base, g.parent()) }
 
 func (h *unified) list(parent string) ([]string, error) {
 	return cgroupdir.Children(filepath.Join(h.base, parent))

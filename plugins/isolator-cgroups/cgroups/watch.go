@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -169,7 +170,7 @@ func (i *Isolator) countPressure(g group, v *record) {
 		return
 	}
 	var err error
-	if v.pressure, err = i.hierarchy.pressure(g); err != nil && !removed(err) {
+	if v.pressure, err = i.hierarchy.pressure(g); err != nil && !cgroupdir.Removed(err) {
 		i.log.Warn("can't count a container's memory pressure", "container", g.id, "error", err)
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -147,12 +148,7 @@ func removeCgroup(ctx context.Context, folder string) error {
 		if !errors.Is(err, syscall.EBUSY) {
 			return err
 		}
-		text, _ := os.ReadFile(filepath.Join(folder, "cgroup.procs")) // Remove reports what's wrong
-		for _, field := range strings.Fields(string(text)) {
-			if pid, _ := strconv.Atoi(field); pid > 0 { // 0 is a process in another PID namespace
-				_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
-			}
-		}
+		_ = cgroupdir.Kill(folder) // Remove reports what's wrong
 		if backoff.Sleep(ctx, pause) != nil {
 			return err
 		}

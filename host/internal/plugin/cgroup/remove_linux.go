@@ -3,13 +3,8 @@ package cgroup
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path"
 	"path/filepath"
 	"slices"
-	"strconv"
-	"strings"
-	"syscall"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/cgroupdir"
@@ -29,7 +24,7 @@ func (g *Group) Remove() error {
 	for {
 		var errs error
 		for _, folder := range g.folders() {
-			errs = errors.Join(errs, removeFolder(folder))
+			errs = errors.Join(errs, cgroupdir.Remove(folder))
 		}
 		if errs == nil {
 			g.removeParents()
@@ -45,50 +40,8 @@ func (g *Group) Remove() error {
 // removeParents removes the group's parents, up to the first that isn't empty.
 func (g *Group) removeParents() {
 	for _, base := range g.h.all {
-		for above := g.parent; above != "."; above = path.Dir(above) {
-			if err := syscall.Rmdir(filepath.Join(base, above)); err != nil && !errors.Is(err, syscall.ENOENT) {
-				break
-			}
-		}
+		cgroupdir.RemoveEmpty(base, g.parent)
 	}
-}
-
-// removeFolder tries once to kill everything in a group and its subgroups and to remove them. It fails while processes
-// are still dying.
-func removeFolder(folder string) error {
-	inner, err := cgroupdir.Children(folder)
-	if err != nil {
-		return err
-	}
-	for _, name := range inner {
-		err = errors.Join(err, removeFolder(filepath.Join(folder, name)))
-	}
-	if err := errors.Join(err, killMembers(folder)); err != nil {
-		return err
-	}
-	if err := syscall.Rmdir(folder); err != nil && !errors.Is(err, syscall.ENOENT) {
-		return err
-	}
-	return nil
-}
-
-// killMembers kills the processes of one group. It spares this process, which may still have a thread on its way out of
-// the group.
-func killMembers(folder string) error {
-	text, err := os.ReadFile(filepath.Join(folder, "cgroup.procs"))
-	if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENODEV) {
-		return err
-	}
-	for _, field := range strings.Fields(string(text)) {
-		pid, err := strconv.Atoi(field)
-		if err != nil || pid <= 1 || pid == os.Getpid() {
-			continue
-		}
-		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
-			return fmt.Errorf("kill process %d: %w", pid, err)
-		}
-	}
-	return nil
 }
 
 // Clear removes the groups that a killed host left below parent, and kills everything in them.
