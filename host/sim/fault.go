@@ -34,6 +34,7 @@ var allFaults = []fault{
 	{"agent shut down for good", (*world).shutDownAgent},
 	{"agent's disk full", (*world).fillDisk},
 	{"agent's disk nearly full for a while", (*world).lackRoom},
+	{"agent lacks its settings for a while", (*world).lackSettings},
 	{"agent's disk fails to sync", func(w *world) bool { return w.onMachine(func(m *machine) { m.disk.failing = true }) }},
 	{"agent's disk slow to sync", (*world).slowDisk},
 	{"agent's resources fail for a while", (*world).loseResources},
@@ -217,6 +218,16 @@ func (w *world) lackRoom() bool {
 			m.process.post(preemptAll(m.process.a.State()))
 		}
 		w.after(w.between(time.Second, 10*time.Second), func() { m.setLacking("") })
+	})
+}
+
+// lackSettings keeps an agent from being offered for a while, as if it were behind the cluster's file.
+func (w *world) lackSettings() bool {
+	return w.onMachine(func(m *machine) {
+		if p := m.process; p != nil {
+			p.post(agent.HoldChanged{Reason: "it doesn't have the cluster's settings"})
+			w.after(w.between(time.Second, 10*time.Second), func() { p.post(agent.HoldChanged{}) })
+		}
 	})
 }
 
