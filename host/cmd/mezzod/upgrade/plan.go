@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/mod/semver"
+
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rollout"
@@ -19,7 +21,10 @@ import (
 // plan finds the new version, and stages the packages on all machines that don't have it yet.
 func (r *run) plan(ctx context.Context) error {
 	daemons, err := fleet.ReadMachines(ctx, r.Client())
-	if i := slices.IndexFunc(daemons, func(d fleet.DaemonStatus) bool { return strings.HasPrefix(d.Version, "v0.3.") }); i >= 0 {
+	lacksSteps := func(d fleet.DaemonStatus) bool {
+		return d.Reported && d.Settings == nil && semver.Compare(d.Version, "v0.4.0-0") < 0
+	}
+	if i := slices.IndexFunc(daemons, lacksSteps); i >= 0 {
 		return fmt.Errorf("the %s %s runs %s, which can't receive programs; install the new package on each machine, masters first, "+
 			"and then run `mezzo cluster upgrade`", daemons[i].Kind, daemons[i].Name, daemons[i].Version)
 	}

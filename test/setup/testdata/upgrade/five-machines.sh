@@ -2,15 +2,20 @@
 release good
 pack good
 five_machines
+restart jobs 1 # so that the two leaders are on different machines
+scheduling() { admin job scheduler members | sed -n '/leader/s/.*10\.7\.0\.\([123]\).*/m\1/p' | grep .; }
+eventually 'admin status && scheduling'
 start_load
 before=$(tasks)
 
 step the upgrade
 leader=$(leader)
+scheduling=$(scheduling)
 upgrade good --backup before.backup 2>&1 | tee upgraded
 sed -n 's/^Upgrading the \([a-z]*\) .* on \(m.\)\.$/\1 \2/p' upgraded >order
 same "$(cut -d ' ' -f 1 order | xargs)" 'masters masters masters other other job job job'
 same "$(sed -n 3p order)" "masters $leader"
+same "$(tail -n 1 order)" "job $scheduling"
 test -s before.backup
 for n in 1 2 3; do same "$(runs $n master) $(runs $n jobs)" "$new $new"; done
 for n in 1 2 3 4 5; do

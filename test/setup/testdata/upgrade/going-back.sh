@@ -28,6 +28,12 @@ is_back 1
 diff <(echo "$before") <(files 1 2)
 tasks_get first 1
 
+step the plan names the point of no return
+release newer-format
+printf '#!/bin/sh\n/mnt/tmp/shared/next/mezzo-jobs "$@" | jq ".format += 1"\n' | put newer-format mezzo-jobs
+pack newer-format
+upgrade newer-format --dry-run | grep -A 1 '^The job schedulers' | grep 'no way back.*new format'
+
 step the command dies, and the machine goes back by itself
 release good
 pack good
