@@ -228,7 +228,7 @@ func TestMastersGuide(t *testing.T) {
 	for _, section := range []struct{ page, heading string }{
 		{"manual-setup.md", "Grow from one master to three"},
 		{"manual-setup.md", "Replace a master"},
-		{"upgrade.md", "Masters"},
+		{"manual-setup.md", "Upgrade the masters"},
 		{"backup.md", "Back up the registry"},
 		{"backup.md", "Restore the registry"},
 		{"manual-setup.md", "Recover from a lost majority"},
