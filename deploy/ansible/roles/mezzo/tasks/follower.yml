@@ -11,6 +11,7 @@
   failed_when: false
   check_mode: false
 
+# Some releases of Ansible put the requested host before the location, so only its end counts.
 - name: Leave the leader and new masters for later
   ansible.builtin.meta: end_host
-  when: mezzo_record.state != 'member' or (mezzo_redirect.location | default('') | urlsplit('netloc')) == mezzo_master_api
+  when: mezzo_record.state != 'member' or (mezzo_redirect.location | default('')).endswith('//' ~ mezzo_master_api)
