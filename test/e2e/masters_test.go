@@ -228,7 +228,7 @@ func TestMastersGuide(t *testing.T) {
 	for _, section := range []struct{ page, heading string }{
 		{"manual-setup.md", "Grow from one master to three"},
 		{"manual-setup.md", "Replace a master"},
-		{"manual-setup.md", "Upgrade the masters"},
+		{"manual-upgrade.md", "Masters"},
 		{"backup.md", "Back up the registry"},
 		{"backup.md", "Restore the registry"},
 		{"manual-setup.md", "Recover from a lost majority"},
