@@ -47,7 +47,12 @@ func TestUpgradeRefuses(t *testing.T) { //nolint:paralleltest // it starts many 
 	runUpgrade(t, shared, "", "refusals.sh")
 }
 
-// A machine goes back from a bad build, after the command's death and after a power cut. The command then continues.
+// An upgrade continues after the command's death, and after a power cut in a trial.
+func TestUpgradeContinues(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runUpgrade(t, t.TempDir(), "", "continuing.sh")
+}
+
+// A machine goes back from a bad build, and by itself if the command dies.
 func TestUpgradeGoesBack(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	runUpgrade(t, t.TempDir(), "", "going-back.sh")
 }

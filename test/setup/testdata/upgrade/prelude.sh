@@ -37,3 +37,25 @@ runs() {
 
 # files N... lists the programs, lock files and any leftovers of machines.
 files() { local n; for n; do on $n sh -c "ls -A /mnt/bin $dir | grep -v '\.pid$'; cksum /mnt/bin/* $dir/*.lock.json"; done; }
+
+# two_machines sets up a master and an agent, and starts a task on each.
+two_machines() {
+	power_on 1
+	found
+	add 2
+	write first
+	apply >/dev/null
+	keep_busy
+}
+
+# is_back N waits until a machine's trial has ended, and its agent runs the old version.
+is_back() { eventually "same \$(runs $1 agent) $old && lacks 'upgrade/.*json' find shared/bin$1 && admin status"; }
+
+# interrupt N NAME FLAGS starts an upgrade, and kills the command once the agent of a machine runs the new version.
+interrupt() {
+	upgrade "${@:2}" --healthy-for 10s &>interrupted &
+	until grep -q "^Upgrading .* on m$1" interrupted; do kill -0 $! || { cat interrupted; return 1; }; sleep 0.1; done
+	eventually "same \$(runs $1 agent) $new"
+	on 9 sh -c 'kill -KILL $(pgrep -x mezzod)'
+	wait $! || true
+}
