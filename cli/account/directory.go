@@ -2,7 +2,6 @@ package account
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -35,14 +34,8 @@ func (d directory) client() *client.Client { return &client.Client{Client: d.doc
 
 // fetch returns a decoded document, or the zero value if the document doesn't exist.
 func fetch[T any](ctx context.Context, d directory, key document.Key) (value T, _ error) {
-	found, err := d.documents.Get(ctx, key)
-	if err != nil || found.Version == 0 {
-		return value, err
-	}
-	if err := json.Unmarshal(found.Data, &value); err != nil {
-		return value, fmt.Errorf("decode document %s: %w", key, err)
-	}
-	return value, nil
+	_, err := d.documents.Read(ctx, key, &value)
+	return value, err
 }
 
 // edit changes the users, unless the change would leave no administrator.

@@ -11,21 +11,22 @@ import (
 
 // GetJSON sends a GET request to an agent, or to the leading master if at is nil, and decodes the JSON response into v.
 func (c *Client) GetJSON(ctx context.Context, at *Agent, path string, v any) error {
-	return c.askJSON(ctx, at, leader.Request{Method: http.MethodGet, Path: path}, v)
+	return c.AskJSON(ctx, at, leader.Request{Method: http.MethodGet, Path: path}, v)
 }
 
 // PostJSON is like GetJSON, but sends a POST request without a body.
 func (c *Client) PostJSON(ctx context.Context, at *Agent, path string, v any) error {
-	return c.askJSON(ctx, at, leader.Request{Method: http.MethodPost, Path: path}, v)
+	return c.AskJSON(ctx, at, leader.Request{Method: http.MethodPost, Path: path}, v)
 }
 
 // PutJSON is like GetJSON, but sends a PUT request with the path, and the body or the stream, of req.
 func (c *Client) PutJSON(ctx context.Context, at *Agent, req leader.Request, v any) error {
 	req.Method = http.MethodPut
-	return c.askJSON(ctx, at, req, v)
+	return c.AskJSON(ctx, at, req, v)
 }
 
-func (c *Client) askJSON(ctx context.Context, at *Agent, req leader.Request, v any) error {
+// AskJSON is like GetJSON, for any request.
+func (c *Client) AskJSON(ctx context.Context, at *Agent, req leader.Request, v any) error {
 	data, err := c.ask(ctx, at, req)
 	if err != nil {
 		return err

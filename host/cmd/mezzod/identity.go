@@ -87,16 +87,6 @@ func fetchIdentityKeys(o *cli.Options, cmd *cobra.Command, change *identity.Chan
 		request.Method, request.Header = http.MethodPost, http.Header{"Content-Type": {"application/json"}}
 		request.Body, _ = json.Marshal(change) // can't fail: it has only strings
 	}
-	response, err := c.Client.Do(cmd.Context(), request)
-	if err != nil {
-		return listing, err
-	}
-	body, err := leader.Read(response)
-	if err != nil {
-		return listing, err
-	}
-	if err := json.Unmarshal(body, &listing); err != nil {
-		return listing, fmt.Errorf("decode the master's answer: %w", err)
-	}
-	return listing, nil
+	err = c.AskJSON(cmd.Context(), nil, request, &listing)
+	return listing, err
 }

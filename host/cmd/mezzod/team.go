@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -74,17 +73,12 @@ func withTeams(o *cli.Options, cmd *cobra.Command, run func(cmd *cobra.Command, 
 	return cmd
 }
 
-func (c *teamCluster) read(ctx context.Context) error {
-	d, err := c.documents.Get(ctx, replica.Teams)
-	if err == nil && d.Version > 0 {
-		err = json.Unmarshal(d.Data, &c.Teams)
-	}
-	if err != nil {
+func (c *teamCluster) read(ctx context.Context) (err error) {
+	if c.version, err = c.documents.Read(ctx, replica.Teams, &c.Teams); err != nil {
 		return fmt.Errorf("read the teams: %w", err)
 	}
-	c.version = d.Version
 	var logins user.Logins
-	if d, err := c.documents.Get(ctx, replica.Logins); err == nil && json.Unmarshal(d.Data, &logins) == nil { // only warnings use the logins
+	if version, _ := c.documents.Read(ctx, replica.Logins, &logins); version > 0 { // only warnings use the logins
 		c.Users = slices.Sorted(maps.Keys(logins.Users))
 	}
 	if c.HasNetwork, err = c.hasNetwork(ctx); err != nil {

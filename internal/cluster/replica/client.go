@@ -88,13 +88,10 @@ func (c Client) Write(ctx context.Context, note string, changes ...document.Chan
 // Edit reads a JSON document, passes its value to the callback to modify, and writes the result back. It retries after a conflicting write.
 func Edit[T any](ctx context.Context, c Client, key document.Key, audience document.Audience, note string, edit func(*T) error) error {
 	for {
-		d, err := c.Get(ctx, key)
+		var value T
+		version, err := c.Read(ctx, key, &value)
 		if err != nil {
 			return err
-		}
-		var value T
-		if err := json.Unmarshal(d.Data, &value); err != nil && d.Version > 0 {
-			return fmt.Errorf("decode document %s: %w", key, err)
 		}
 		if err := edit(&value); err != nil {
 			return err
@@ -103,11 +100,23 @@ func Edit[T any](ctx context.Context, c Client, key document.Key, audience docum
 		if err != nil {
 			return fmt.Errorf("encode document %s: %w", key, err)
 		}
-		_, err = c.Write(ctx, note, document.Change{Key: key, Replaces: d.Version, Audience: audience, Data: data})
+		_, err = c.Write(ctx, note, document.Change{Key: key, Replaces: version, Audience: audience, Data: data})
 		if !errors.Is(err, document.ErrConflict) {
 			return err
 		}
 	}
+}
+
+// Read decodes a document's JSON, and returns its version. If there is no such document, that is 0, and into stays as it is.
+func (c Client) Read(ctx context.Context, key document.Key, into any) (version uint64, _ error) {
+	d, err := c.Get(ctx, key)
+	if err != nil || d.Version == 0 {
+		return 0, err
+	}
+	if err := json.Unmarshal(d.Data, into); err != nil {
+		return 0, fmt.Errorf("decode document %s: %w", key, err)
+	}
+	return d.Version, nil
 }
 
 func (c Client) call(ctx context.Context, req leader.Request, answer any) error {

@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
@@ -60,13 +59,10 @@ func readFile(ctx context.Context, c *client.Client, daemons []fleet.DaemonStatu
 	if !slices.ContainsFunc(daemons, func(d fleet.DaemonStatus) bool { return d.Settings != nil }) {
 		return nil, nil //nolint:nilnil // there is nothing to compare
 	}
-	stored, err := replica.Client{Masters: c.Client}.Get(ctx, replica.ClusterFile)
+	var document clusterfile.Document
+	_, err := replica.Client{Masters: c.Client}.Read(ctx, replica.ClusterFile, &document)
 	if leader.IsStatus(err, http.StatusForbidden) {
 		return nil, nil //nolint:nilnil // there is nothing to compare
-	}
-	var document clusterfile.Document
-	if err == nil && stored.Version > 0 {
-		err = json.Unmarshal(stored.Data, &document)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's file: %w", err)

@@ -77,14 +77,11 @@ func Read(ctx context.Context, c *client.Client) (s Stored, err error) {
 }
 
 func readDocument(ctx context.Context, c *client.Client, key document.Key, into any) (version uint64, _ error) {
-	d, err := replica.Client{Masters: c.Client}.Get(ctx, key)
-	if err == nil && d.Version > 0 {
-		err = json.Unmarshal(d.Data, into)
-	}
+	version, err := replica.Client{Masters: c.Client}.Read(ctx, key, into)
 	if err != nil {
 		return 0, fmt.Errorf("read document %s: %w", key, err)
 	}
-	return d.Version, nil
+	return version, nil
 }
 
 func encode(value any) []byte {

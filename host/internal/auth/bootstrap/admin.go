@@ -147,13 +147,9 @@ type TokenStatus struct {
 
 // ListTokens returns the cluster's tokens, in the order in which they expire.
 func ListTokens(ctx context.Context, c replica.Client) ([]TokenStatus, error) {
-	d, err := c.Get(ctx, join.TokensKey)
-	if err != nil {
-		return nil, err
-	}
 	var all join.Tokens
-	if err := json.Unmarshal(d.Data, &all); err != nil && d.Version > 0 {
-		return nil, fmt.Errorf("decode document %s: %w", join.TokensKey, err)
+	if _, err := c.Read(ctx, join.TokensKey, &all); err != nil {
+		return nil, err
 	}
 	list := []TokenStatus{}
 	for id, g := range all.ByID {

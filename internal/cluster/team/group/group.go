@@ -84,15 +84,9 @@ type Client struct{ Login *leader.Client }
 
 // Listed returns the API addresses in the shared list of schedulers. There are none in a cluster without that list.
 func (c Client) Listed(ctx context.Context) ([]string, error) {
-	d, err := replica.Client{Masters: c.Login}.Get(ctx, replica.Schedulers)
-	if err != nil || d.Version == 0 {
-		return nil, err
-	}
 	var listed team.Schedulers
-	if err := json.Unmarshal(d.Data, &listed); err != nil {
-		return nil, fmt.Errorf("decode document %s: %w", d.Key, err)
-	}
-	return apisOf(listed), nil
+	_, err := replica.Client{Masters: c.Login}.Read(ctx, replica.Schedulers, &listed)
+	return apisOf(listed), err
 }
 
 // Find returns the addresses at which schedulers are expected: those in the shared list, or else the default port on
