@@ -19,6 +19,7 @@ refused() {
 report_failure() {
 	local depth file
 	[[ $- == *e* && $BASH_SUBSHELL = 0 ]] || return 0
+	trap - ERR # the script is ending, and its EXIT trap may fail, too
 	echo "failed: $1"
 	for ((depth = 0; depth < ${#BASH_LINENO[@]}; depth++)); do
 		file=${BASH_SOURCE[depth + 1]:-}
