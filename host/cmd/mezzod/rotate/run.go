@@ -197,10 +197,10 @@ func (r *Rotation) ask(ctx context.Context, m *rollout.Machine) (cluster join.Cl
 		return cluster, nil, fmt.Errorf("connect to the master: %w", err)
 	}
 	body, err := leader.Read(resp)
-	if err != nil {
-		return cluster, nil, err
+	if err == nil {
+		err = json.Unmarshal(body, &cluster)
 	}
-	return cluster, resp.TLS.PeerCertificates, json.Unmarshal(body, &cluster)
+	return cluster, resp.TLS.PeerCertificates, err
 }
 
 // checkMasters waits until each running master shows the new CA. In the last phase, it must also know no other CA and no other key.
