@@ -19,6 +19,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The master {{ $labels.instance }} keeps restarting. Read its log."
+      - alert: MezzoBackupOverdue
+        expr: mezzo_backup_overdue == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The master {{ $labels.instance }} has no recent backup of {{ $labels.job }}. Run mezzo status."
+      - alert: MezzoBackupFailing
+        expr: mezzo_backup_failing == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The master {{ $labels.instance }} can't back up {{ $labels.job }}. Run mezzo status."
       # After a failover, Prometheus also keeps trying to reach the agents through the previous leader.
       - alert: MezzoDaemonDown
         expr: up{job=~"mezzo.*"} == 0 unless on (job, instance) up == 1

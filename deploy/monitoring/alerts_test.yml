@@ -7,6 +7,8 @@ tests:
       - {series: 'mezzo_registrar_log_ensemble_reachable{job="mezzo"}', values: '3x20 2x30'}
       - {series: 'mezzo_registrar_log_ensemble_size{job="mezzo"}', values: '3x51'}
       - {series: 'mezzo_master_uptime_secs{job="mezzo"}', values: '0+60x20 50-1x30'}
+      - {series: 'mezzo_backup_overdue{job="mezzo"}', values: '0x20 1x30'}
+      - {series: 'mezzo_backup_failing{job="mezzo"}', values: '0x20 1x30'}
       - {series: 'up{job="mezzo"}', values: '1x20 0x30'}
       - {series: 'mezzo_problems{job="mezzo"}', values: '0x20 1x30'}
       - {series: 'mezzo_master_slaves_active{job="mezzo"}', values: '10x20 8x30'}
@@ -29,6 +31,8 @@ tests:
           - {labels: '{alertname="MezzoNoLeader"}', value: 1}
           - {labels: '{alertname="MezzoMasterMissing"}', value: 1}
           - {labels: '{alertname="MezzoMasterRestarting"}', value: 1}
+          - {labels: '{alertname="MezzoBackupOverdue"}', value: 1}
+          - {labels: '{alertname="MezzoBackupFailing"}', value: 1}
           - {labels: '{alertname="MezzoDaemonDown"}', value: 1}
           - {labels: '{alertname="MezzoUnhealthy"}', value: 1}
           - {labels: '{alertname="MezzoAgentsMissing"}', value: 1}

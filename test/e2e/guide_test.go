@@ -190,7 +190,7 @@ func TestOperatorsGuide(t *testing.T) {
 		t.Errorf("the example framework: %s", got)
 	}
 	m.run("master1", "mezzo run --name survivor -- 'sleep 1000' >/dev/null 2>&1 & echo $! >/run/survivor; until mezzo ps | grep -q 'survivor.*RUNNING'; do sleep 0.1; done")
-	m.follow(steps(t, "docs/backup.md", "Copy a single master", "master1"))
+	m.follow(steps(t, "docs/manual-backup.md", "Copy a single master", "master1"))
 	if got := m.run("master1", "mezzo wait; mezzo ps"); !strings.Contains(got, "survivor") || !strings.Contains(got, "RUNNING") {
 		t.Errorf("after the master was restored: %s", got)
 	}

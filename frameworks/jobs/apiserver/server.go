@@ -143,8 +143,11 @@ func (s *Server) members(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) error {
-	permit, _ := r.Context().Value(permitKey{}).(access.Permit)
-	permit.Record(r.Context())
+	if permit, asked := r.Context().Value(permitKey{}).(access.Permit); asked {
+		permit.Record(r.Context())
+	} else {
+		rest.Record(r.Context(), audit.Entry{Action: "BACKUP", Object: "all teams"})
+	}
 	if r.URL.Query().Has("archive") {
 		return s.Uploads.ServeArchive(w, r)
 	}
@@ -160,7 +163,9 @@ func (s *Server) forAdmins(part string, next handler, others ...string) handler 
 		if err != nil {
 			return err
 		}
-		if r = s.from(r, who, ""); who.In(others) {
+		// A master's machine backs up the cluster with the cluster's key, whatever the policies say. An archive is always encrypted.
+		hasKey := who.Principal == team.Scheduler && who.Claims[team.SchedulerClaim] != ""
+		if r = s.from(r, who, ""); who.In(others) || hasKey && part == access.Backup && r.URL.Query().Has("archive") {
 			return s.admitted(admins, next)(w, r)
 		}
 		permit, err := s.policies.ForScheduler(r.Context(), who, s.Roster().membership(who, part), part)

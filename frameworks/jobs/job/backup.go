@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/mezzo-cluster/mezzo/sdk/textfile"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/envfile"
 )
 
 // Backup copies a local volume to a restic repository. Changing this block restarts nothing. See docs/volume-backups.md.
@@ -148,11 +148,8 @@ func (v *LocalVolume) BackupProblem(now time.Time) string {
 // Repository has the environment variables that configure restic, by name.
 type Repository map[string]string
 
-var (
-	variableName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
-	// remote matches the prefix of a remote repository, such as "s3:" or "rest:".
-	remote = regexp.MustCompile(`^[a-z0-9]{2,}:`)
-)
+// remote matches the prefix of a remote repository, such as "s3:" or "rest:".
+var remote = regexp.MustCompile(`^[a-z0-9]{2,}:`)
 
 // RepositoryIn parses the repository settings in the team's secret with the given name.
 func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
@@ -166,30 +163,13 @@ func RepositoryIn(secrets map[string][]byte, name string) (Repository, error) {
 	return r, nil
 }
 
-// ParseRepository parses the value of a Backup's secret. It removes quotes around values. It doesn't expand variables,
-// so a password can contain a dollar sign. Errors never include the secret's text.
+// ParseRepository parses the value of a Backup's secret, as envfile.Parse does. Errors never include the secret's text.
 func ParseRepository(secret []byte) (Repository, error) {
-	r := Repository{}
-	for n, line := range strings.Split(string(textfile.Decode(secret)), "\n") {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		name, value, found := strings.Cut(strings.TrimPrefix(line, "export "), "=")
-		name = strings.TrimSpace(name)
-		if !found || !variableName.MatchString(name) || strings.Contains(value, "\x00") {
-			return nil, fmt.Errorf("line %d isn't like NAME=VALUE", n+1)
-		}
-		r[name] = unquote(strings.TrimSpace(value))
+	r, err := envfile.Parse(secret)
+	if err != nil {
+		return nil, err
 	}
-	return r, r.check()
-}
-
-func unquote(value string) string {
-	if len(value) >= 2 && strings.ContainsRune(`"'`, rune(value[0])) && value[len(value)-1] == value[0] {
-		return value[1 : len(value)-1]
-	}
-	return value
+	return r, Repository(r).check()
 }
 
 func (r Repository) check() error {

@@ -13,6 +13,7 @@ func newCluster(o *cli.Options) *cobra.Command {
 	}
 	for _, sub := range []func(*cli.Options) *cobra.Command{
 		newClusterInit, newClusterJoin, newClusterLeave, newClusterToken, newClusterBackup, newClusterFollow,
+		newClusterRecover, newClusterKeepBackup,
 		newClusterApply, newClusterAdopt, newClusterRollback, newClusterExport, newClusterHistory,
 		newClusterRotate,
 		newClusterUpgrade,

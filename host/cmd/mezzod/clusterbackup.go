@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -38,6 +39,17 @@ func newClusterBackup(o *cli.Options) *cobra.Command {
 			fmt.Fprintf(cmd.OutOrStdout(), "Saved the cluster to %s, without its volumes.\n"+
 				"To restore it, you need the masters' cluster.key. Keep a copy of that in another place.\n", saved.File)
 			return nil
+		},
+	}
+}
+
+// newClusterKeepBackup returns the command that a master runs on a timer. It prints a replica.BackupReport, also after a failure.
+func newClusterKeepBackup(*cli.Options) *cobra.Command {
+	return &cobra.Command{
+		Use: "keep-backup FILE", Short: "Back up the cluster on this master's machine, if that is due", Hidden: true,
+		Args: cli.Args(cobra.ExactArgs(1)), Example: "  mezzo cluster keep-backup /etc/mezzo/master.hcl",
+		RunE: func(cmd *cobra.Command, a []string) error {
+			return json.NewEncoder(cmd.OutOrStdout()).Encode(machine.KeepBackup(cmd.Context(), a[0]))
 		},
 	}
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
-	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -142,21 +141,12 @@ func newMasterInit() *cobra.Command {
 
 const onlyMaster = "This is its only master: start it, and add others with `mezzo master join`."
 
-// afterRecovery says what to do next with the master that has a configuration file.
-func afterRecovery(file string) string {
-	jobs := machine.SchedulerBeside(file)
-	if jobs == "" {
-		return onlyMaster
-	}
-	return "This is its only master. Before you start it, stop this machine's job scheduler, and run `mezzo job scheduler recover " + jobs + "`.\n" +
-		"For the remaining steps, see docs/masters.md#recover-from-a-lost-majority."
-}
-
 func newMasterRecover() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "recover FILE", Short: "Continue with one master after the majority is lost", Args: cli.Args(cobra.ExactArgs(1)),
 		Long: `Makes a stopped master the only one of its cluster. Use it if most masters are lost for good. Changes that this master
-hasn't received are lost; tasks keep running. Without --yes, the command only explains what it would do.`,
+hasn't received are lost; tasks keep running. Without --yes, the command only explains what it would do.
+On a machine from 'mezzo cluster init' or 'join', use 'mezzo cluster recover' instead, which also recovers the job scheduler.`,
 		Example: "  mezzo master recover /etc/mezzo/master.hcl\n  mezzo master recover --yes /etc/mezzo/master.hcl",
 	}
 	sure := cmd.Flags().Bool("yes", false, "confirm that the missing masters won't come back")
@@ -165,7 +155,7 @@ hasn't received are lost; tasks keep running. Without --yes, the command only ex
 		if err != nil {
 			return err
 		}
-		err = raftstore.Recover(cmd.Context(), o, func(explanation string) error {
+		_, err = raftstore.Recover(cmd.Context(), o, func(explanation string) error {
 			fmt.Fprintln(cmd.OutOrStdout(), explanation)
 			if !*sure {
 				return errors.New("nothing changed; to continue, pass --yes")
@@ -173,7 +163,7 @@ hasn't received are lost; tasks keep running. Without --yes, the command only ex
 			return nil
 		})
 		if err == nil {
-			fmt.Fprintln(cmd.OutOrStdout(), "Recovered the cluster. "+afterRecovery(a[0]))
+			fmt.Fprintln(cmd.OutOrStdout(), "Recovered the cluster. "+onlyMaster)
 		}
 		return err
 	}

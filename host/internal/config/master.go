@@ -45,6 +45,10 @@ func (m *Master) ownFields() []field {
 			}
 			return nil
 		}),
+		duration("backup_interval", &m.BackupInterval),
+		size("backup_size", &m.BackupSize),
+		path("backup_restic_file", &m.BackupResticFile),
+		duration("backup_restic_retention", &m.BackupResticRetention).between(&m.BackupResticRetention, time.Hour, 3650*24*time.Hour),
 		path("plugin_dir", &m.PluginDir),
 		boolean("insecure", &m.Insecure),
 		allowAnonymous(&m.AllowAnonymous, "frameworks", "reads", "writes"),

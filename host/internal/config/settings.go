@@ -105,6 +105,14 @@ type Master struct {
 	DataDir string
 	// AuditSize is the disk space for audit records in data_dir. It must be at least 16MiB. See docs/security.md#the-audit-trail.
 	AuditSize int64
+	// BackupInterval is how often a master from `mezzo cluster init` or `join` backs up the cluster. "0s" means never. See docs/backup.md.
+	BackupInterval time.Duration
+	// BackupSize is the disk space for those backups on each master's machine. One backup can take half of it.
+	BackupSize int64
+	// BackupResticFile is a file with restic's variables, one NAME=VALUE per line. If it's set, each backup also goes to that repository.
+	BackupResticFile string
+	// BackupResticRetention is how long a master's backups stay in the repository, counted back from its latest one.
+	BackupResticRetention time.Duration
 	// PluginDir is the folder with the plugins, which are called KIND-NAME. By default, it's the folder of the mezzo program. A master
 	// and an agent in the same configuration must use the same folder.
 	PluginDir string
@@ -432,6 +440,9 @@ func newMaster() *Master {
 		MaxAgentsPerCertificate:         20,
 		JoinCertificateLifetime:         30 * 24 * time.Hour,
 		AuditSize:                       audit.DefaultSize,
+		BackupInterval:                  12 * time.Hour,
+		BackupSize:                      20 << 30,
+		BackupResticRetention:           30 * 24 * time.Hour,
 		IdentityTokenLifetime:           30 * time.Minute,
 		IdentityKeyLifetime:             7 * 24 * time.Hour,
 		SessionLifetime:                 12 * time.Hour,

@@ -32,6 +32,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	pluginhook "github.com/mezzo-cluster/mezzo/host/internal/plugin/hook"
 	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
 	"github.com/mezzo-cluster/mezzo/internal/server/listener"
@@ -75,6 +76,8 @@ type masterDaemon struct {
 	measured   *metrics.HTTP
 
 	epoch atomic.Pointer[epoch]
+	// backup is nil unless this master keeps backups.
+	backup atomic.Pointer[replica.BackupReport]
 	// authenticator is nil until the API has been created. Other masters can ask for the revisions before that.
 	authenticator atomic.Pointer[auth.Authenticator]
 }
@@ -195,6 +198,7 @@ func (m *masterDaemon) run(ctx context.Context) (err error) {
 	go m.watchAuthorizer(watching)
 	go m.ui.Run(watching)
 	go m.runEnrollment(watching)
+	go m.keepBackups(watching)
 	m.follow()
 	m.Log.Info("master started", "http", m.listener.Addr().String(), "version", version.Mezzo(), "server", m.store.ServerID())
 	for {

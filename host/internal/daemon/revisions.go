@@ -29,7 +29,7 @@ func (m *masterDaemon) revisions(key []byte) *replica.Revisions {
 		return nil
 	}
 	r := &replica.Revisions{Policies: policyRevision(m.control), Teams: m.documents.Get(replica.Teams).Revision()}
-	r.Settings = m.Follower.Report()
+	r.Settings, r.Backup = m.Follower.Report(), m.backup.Load()
 	r.Logins, r.Secrets = auth.LoginRevisions(*authenticator, key)
 	return r
 }

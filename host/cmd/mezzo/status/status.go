@@ -53,6 +53,8 @@ type clusterStatus struct {
 
 	// unknownAgents are the silent agents that no problem names.
 	unknownAgents []string
+	// lastBackup says how old the latest backup is, and where it is.
+	lastBackup string
 }
 
 // NewCommand returns the command `mezzo status`.
@@ -69,7 +71,8 @@ for other versions and for agents with their own logins, which are warnings. Onl
 cluster lists job schedulers and none of them answers, if they have no leader, or if their leader can't run jobs.
 
 Administrators see the daemons that differ from the cluster's file. It's a problem if one is behind, has gone back or is in a trial,
-or if a rollout is unfinished. Settings that a machine's own file overrides get a note.
+or if a rollout is unfinished. Settings that a machine's own file overrides get a note. Administrators also see the latest backup.
+It's a problem if a master's backup is overdue or has failed.
 
 The exit code is 1 if the cluster isn't healthy, except with --watch or --leader.`,
 		Example: "  mezzo status\n  mezzo status --watch\n  mezzo status --leader      # only the leading master's address",
@@ -114,6 +117,7 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 	s.noteSilent(agents)
 	s.Problems = append(s.Problems, slices.Concat(services.Problems, masters.Problems, revisions.Problems)...)
 	s.Warnings = append(s.Warnings, slices.Concat(masters.Warnings, revisions.Warnings)...)
+	s.noteBackups()
 	s.notePlugins(agents)
 	return s.readNetwork(ctx, c)
 }
@@ -276,6 +280,9 @@ func (s *clusterStatus) rows() cli.Rows {
 	r.Fact("Leader", s.Leader+", version "+s.Version)
 	if s.ClusterFile != nil && s.ClusterFile.Revision > 0 {
 		r.Fact("Settings", fmt.Sprintf("revision %d of the cluster's file", s.ClusterFile.Revision))
+	}
+	if s.lastBackup != "" {
+		r.Fact("Backup", s.lastBackup)
 	}
 	r.Fact("Agents", countsText(s.Agents))
 	r.Fact("Frameworks", countsText(s.Frameworks))

@@ -25,11 +25,7 @@ func DocumentClient(o *cli.Options, cmd *cobra.Command) func() (replica.Client, 
 	path := cli.AddRecoverFlag(cmd)
 	return func() (replica.Client, error) {
 		if *path != "" {
-			conf, err := LoadMaster(*path)
-			if err != nil {
-				return replica.Client{}, err
-			}
-			return recoveryClient(conf)
+			return RecoveryClient(*path)
 		}
 		c, err := o.Client()
 		if err != nil {
@@ -57,9 +53,13 @@ func LoadMaster(path string) (*config.Master, error) {
 	return settings.Master, nil
 }
 
-// recoveryClient returns a client that logs in with the recovery token of a master on this machine. That master must be
+// RecoveryClient returns a client that logs in with the recovery token of a master on this machine. That master must be
 // running, because the client connects to it first, and is redirected to the leader from there.
-func recoveryClient(conf *config.Master) (replica.Client, error) {
+func RecoveryClient(path string) (replica.Client, error) {
+	conf, err := LoadMaster(path)
+	if err != nil {
+		return replica.Client{}, err
+	}
 	token, err := os.ReadFile(daemon.RecoveryFile(conf.DataDir))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):

@@ -170,4 +170,4 @@ func fetchSealed(ctx context.Context, c *client.Client) ([]byte, error) {
 	return backup.Sealed, nil
 }
 
-var errNotFromInit = errors.New("the cluster wasn't set up by `mezzo cluster init`; see docs/backup.md#back-up-the-parts")
+var errNotFromInit = errors.New("the cluster wasn't set up by `mezzo cluster init`; see docs/manual-backup.md")

@@ -133,6 +133,6 @@ func (f founding) finish(ctx context.Context, r *record, result *Result) error {
 		return fmt.Errorf("create the first token: %w", err)
 	}
 	result.Token, result.TokenExpires, result.SecretFile = token.String(), token.Expires, f.secretFile()
-	f.signIn(ctx, r, cmp.Or(f.Name, r.Address), secret)
+	f.signIn(ctx, r, cmp.Or(f.Name, r.Address), Admin, secret)
 	return nil
 }

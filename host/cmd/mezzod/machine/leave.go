@@ -219,7 +219,7 @@ func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 		return Departure{}, err
 	}
 	volumes := volumeNames(volumeFolder(m.dataDir(agent)))
-	paths := append(m.dataDirs(), m.keyFile(), m.secretFile())
+	paths := append(m.dataDirs(), m.keyFile(), m.secretFile(), m.backupDir())
 	for _, d := range r.Kind.daemons() {
 		paths = append(paths, m.configFile(d), config.LockPath(m.configFile(d)), m.configFile(d)+clusterfile.LongSuffix)
 	}

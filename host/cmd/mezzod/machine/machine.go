@@ -60,16 +60,6 @@ func Open(dir string, log io.Writer) (*Machine, error) {
 	return m, nil
 }
 
-// SchedulerBeside returns the path of the job scheduler's configuration file, which Init and Join write next to the
-// master's file. It returns "" if the master was set up by hand.
-func SchedulerBeside(masterFile string) string {
-	m := Machine{config: filepath.Dir(masterFile)}
-	if !exists(m.recordFile()) {
-		return ""
-	}
-	return m.configFile(scheduler)
-}
-
 func isRoot() bool { return os.Geteuid() == 0 }
 
 func (m *Machine) installed() bool { return m.config == installedConfig && m.data == installedData }

@@ -82,7 +82,7 @@ func (s restoring) resume(r *record) error {
 		return nil
 	}
 	return fmt.Errorf("this machine already belongs to the cluster at %s. Nothing changed. To start its daemons, run %s. "+
-		"To restore the backup, use a new machine, or see docs/backup.md#back-up-the-parts for how to restore in place", r.Masters[0], s.command("join"))
+		"To restore the backup, use a new machine, or see docs/manual-backup.md for how to restore in place", r.Masters[0], s.command("join"))
 }
 
 // prepare fills the machine's folders from the backup, after discarding any earlier attempt.
@@ -172,7 +172,7 @@ func (m *Machine) runProgram(ctx context.Context, name string, arguments ...stri
 func (s restoring) finish(ctx context.Context, r *record, result *Result) error {
 	result.Restored, result.Agents = r.Restored, s.backup.hostnames()
 	if secret, err := readLine(s.secretFile()); err == nil {
-		s.signIn(ctx, r, cmp.Or(s.Name, r.Address), secret)
+		s.signIn(ctx, r, cmp.Or(s.Name, r.Address), Admin, secret)
 	}
 	return nil
 }

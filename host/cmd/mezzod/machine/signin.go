@@ -17,17 +17,17 @@ import (
 
 // signIn saves the administrator's login for this process's user. Under sudo, it also saves a login for the invoking user,
 // who may run the next command without sudo. The cluster works without these logins, so signIn only prints its errors.
-func (m *Machine) signIn(ctx context.Context, r *record, name, secret string) {
+func (m *Machine) signIn(ctx context.Context, r *record, name, principal, secret string) {
 	caller := os.Getenv("SUDO_USER")
 	inRootsFolder := os.Getenv(savedlogin.FolderVariable) != "" && ownsLogins() // the user explicitly chose a folder that we own
 	if !isRoot() || caller == "root" || inRootsFolder {
 		caller = ""
 	}
 	if caller == "" || ownsLogins() { // under `sudo -E`, skip root's login, because it would be saved in the invoking user's home
-		m.reportSignIn("you", m.saveLogin(r, name, secret))
+		m.reportSignIn("you", m.saveLogin(r, name, principal, secret))
 	}
 	if caller != "" {
-		m.reportSignIn("the user "+caller, m.signInAs(ctx, caller, r, name, secret))
+		m.reportSignIn("the user "+caller, m.signInAs(ctx, caller, r, name, principal, secret))
 	}
 }
 
@@ -49,18 +49,19 @@ func ownsLogins() bool {
 	return ownfolder.Check(dir) == nil
 }
 
-func (m *Machine) saveLogin(r *record, name, secret string) error {
+func (m *Machine) saveLogin(r *record, name, principal, secret string) error {
 	ca, err := os.ReadFile(m.caFile(r))
 	if err != nil {
 		return err
 	}
 	return savedlogin.Save(savedlogin.Login{
-		Name: savedlogin.FreeName(name, string(ca)), Masters: []string{"https://" + r.at(masterPort)}, CA: string(ca), Principal: Admin, Secret: secret,
+		Name: savedlogin.FreeName(name, string(ca)), Masters: []string{"https://" + r.at(masterPort)}, CA: string(ca),
+		Principal: principal, Secret: secret,
 	})
 }
 
 // signInAs runs `mezzo login` as another user. Root mustn't write to that user's home directly, because root would follow symlinks there.
-func (m *Machine) signInAs(ctx context.Context, account string, r *record, name, secret string) error {
+func (m *Machine) signInAs(ctx context.Context, account string, r *record, name, principal, secret string) error {
 	who, err := user.Lookup(account)
 	if err != nil {
 		return err
@@ -73,7 +74,7 @@ func (m *Machine) signInAs(ctx context.Context, account string, r *record, name,
 	}
 	defer input.Close()
 	cmd := exec.CommandContext(ctx, config.Program(m.programs, "mezzo"), "login", r.at(masterPort),
-		"--fingerprint", r.Fingerprint, "--principal", Admin, "--secret-file", "/dev/stdin")
+		"--fingerprint", r.Fingerprint, "--principal", principal, "--secret-file", "/dev/stdin")
 	if name != r.Address {
 		cmd.Args = append(cmd.Args, "--name", name)
 	}

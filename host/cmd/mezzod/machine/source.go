@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -176,13 +175,9 @@ func (o *opened) moveTo(r *record, now time.Time) {
 // does nothing unless the operator has copied the old master's configuration and machine.json to this machine. The
 // backup must include the private documents, because they contain the CA.
 func Equip(masterFile string, backup registry.Snapshot) error {
-	m := &Machine{config: installedConfig, data: installedData}
-	dir, err := filepath.Abs(filepath.Dir(masterFile))
+	m, err := OfAgent(masterFile)
 	if err != nil {
-		return err
-	}
-	if dir != installedConfig {
-		m.config, m.data = dir, dir
+		return nil //nolint:nilerr // the machine was set up by hand
 	}
 	r, _ := m.load() // if machine.json is damaged, the `mezzo cluster` commands report that
 	ca, err := caIn(backup)

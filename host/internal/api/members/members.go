@@ -117,7 +117,7 @@ func (a *API) revisionsFor(ctx context.Context, who auth.Principal) func(*replic
 			return r
 		}
 		public := *r
-		public.Settings = nil
+		public.Settings, public.Backup = nil, nil
 		return &public
 	}
 }
@@ -146,7 +146,8 @@ func (a *API) audited(path, action string, do func(ctx context.Context, name str
 		}
 		var result any
 		entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: action, Object: name}
-		if !who.Scheduler || path == backupPath { // a master's machine joins and leaves with the cluster's key, whatever the policies say
+		// With the cluster's key, a master's machine joins, leaves and makes encrypted backups, whatever the policies say.
+		if !who.Scheduler || path == backupPath && !r.URL.Query().Has("sealed") {
 			entry.Revision, err = a.Control.Check(r.Context(), who, authorizer.GetEndpointWithPath, &auth.Endpoint{Path: path, Method: http.MethodPost})
 		}
 		if err = endpoint.AccessError(err); err == nil {

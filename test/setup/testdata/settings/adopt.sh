@@ -40,6 +40,7 @@ admin doctor --security | tee adopted
 if grep 'mezzo cluster adopt' adopted; then false; fi
 for n in 1 2; do same "$(flag $n 5051 reconfiguration_policy)" any; done
 same "$(flag 1 5051 max_output_size) $(flag 2 5051 max_output_size)" "$usual $edited"
+eventually "admin status | grep '^Backup: .* old, at m1:'"
 
 step the edit stays above the file of the cluster, and in the shortened file
 echo 'machines "all" {

@@ -296,7 +296,7 @@ func TestLostMajority(t *testing.T) {
 	last := all[2].run()
 	eventually(t, "it has the registry", func() bool { return last.has("kept") })
 	last.halt()
-	says(t, Recover(t.Context(), last.options, yes), "majority isn't lost")
+	says(t, recoverAlone(t.Context(), last.options, yes), "majority isn't lost")
 	for range 3 { // elections that it misses
 		all[0].halt()
 		all[1].halt()
@@ -305,7 +305,7 @@ func TestLostMajority(t *testing.T) {
 	epoch := all[0].raft.CurrentTerm()
 	all[0].halt()
 	all[1].halt()
-	must(t, Recover(t.Context(), last.options, yes))
+	must(t, recoverAlone(t.Context(), last.options, yes))
 	all.run()[:2].admit("foreign")
 	if all[2:].admit("after"); !last.has("kept") || last.has("foreign") || last.raft.CurrentTerm() <= epoch {
 		t.Errorf("wrong registry, or epoch %d after %d", last.raft.CurrentTerm(), epoch)
@@ -381,4 +381,9 @@ func BenchmarkThreeMembers(b *testing.B) {
 	b.ResetTimer()
 	b.ReportMetric(float64(b.N)/float64(leader.flood(b.N)), "writes/batch")
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "writes/s")
+}
+
+func recoverAlone(ctx context.Context, o Options, confirm func(string) error) error {
+	_, err := Recover(ctx, o, confirm)
+	return err
 }

@@ -173,7 +173,7 @@ func TestRecoveredMasterReusesNoVersion(t *testing.T) {
 	lost := all.setLogins("lost").opts.Documents.Get(replica.Logins).Version
 	all[0].halt()
 	all[1].halt()
-	must(t, Recover(t.Context(), all[2].options, func(string) error { return nil }))
+	must(t, recoverAlone(t.Context(), all[2].options, func(string) error { return nil }))
 	all[2:].run().awaitLogins("alice")
 	if next := all[2:].setLogins("bob").opts.Documents.Get(replica.Logins).Version; next <= lost {
 		t.Errorf("got version %d, and %d was in use", next, lost)

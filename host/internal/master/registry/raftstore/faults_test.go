@@ -165,6 +165,6 @@ func TestInterruptedRestoreAndOutdatedEntries(t *testing.T) {
 		must(t, err)
 		return errors.Join((&fsmSnapshot{registry.NewState()}).Persist(sink), f.db.StoreLog(&raft.Log{Index: 6, Term: 1, Type: raft.LogNoop}))
 	})
-	must(t, Recover(t.Context(), n.options, func(string) error { return nil }))
+	must(t, recoverAlone(t.Context(), n.options, func(string) error { return nil }))
 	nodes{n}.run().admit("a")
 }

@@ -90,31 +90,33 @@ func Restore(o Options, backup registry.Snapshot) error {
 
 // Recover makes a stopped master the only member of a new cluster, with everything in its log. It refuses if the old cluster can
 // still elect a leader. Otherwise it calls confirm with an explanation, and continues if that returns nil.
-func Recover(ctx context.Context, o Options, confirm func(explanation string) error) error {
+// It returns the members of the old cluster, by ID.
+func Recover(ctx context.Context, o Options, confirm func(explanation string) error) (map[string]registry.Member, error) {
 	if !Exists(o.Dir) {
-		return fmt.Errorf("there is no registry in %s: use another master, or `mezzo registry restore`", o.Dir)
+		return nil, fmt.Errorf("there is no registry in %s: use another master, or `mezzo registry restore`", o.Dir)
 	}
 	f, err := openFolder(o.withDefaults())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer f.db.Close() //nolint:errcheck // every write is synced
 	explanation, err := f.planRecovery(ctx, o.Key)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := confirm(explanation); err != nil {
-		return err
+		return nil, err
 	}
 	// With a new cluster ID, the old members are strangers if they come back.
 	if err := cmp.Or(f.setCluster(uuid.New().String()), f.skipTerms(f.term()+unseenTerms)); err != nil {
-		return err
+		return nil, err
 	}
+	state := newFSM()
 	alone := raft.Configuration{Servers: []raft.Server{f.self(o.Address)}}
-	if err := raft.RecoverCluster(f.config(), recovered{newFSM()}, f.db, f.db, f.snaps, f.unconnected(), alone); err != nil {
-		return fmt.Errorf("recover registry: %w", err)
+	if err := raft.RecoverCluster(f.config(), recovered{state}, f.db, f.db, f.snaps, f.unconnected(), alone); err != nil {
+		return nil, fmt.Errorf("recover registry: %w", err)
 	}
-	return nil
+	return state.state.Members, nil
 }
 
 // recovered is the state of a master that may have missed the latest changes.
