@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	operator "github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -81,6 +83,26 @@ The agent stays drained, even after a reboot, until you run 'mezzo agent reactiv
 		}
 		return o.Print(cmd.OutOrStdout(), Rows{Empty: "agent " + Escape(id) + " is " + strings.ToLower(s.State), Value: s})
 	})
+}
+
+// DrainSafely drains an agent, but fails rather than kill a task that a job scheduler hasn't let go. The agent stays deactivated.
+func DrainSafely(cmd *cobra.Command, c *client.Client, id string, timeout time.Duration) error {
+	ctx, e := cmd.Context(), newEvacuation(cmd, c, id)
+	e.strict, e.deadline = true, time.Now().Add(timeout)
+	err := e.announce(ctx)
+	if err == nil || leader.IsStatus(err, http.StatusBadRequest) { // the agent may be drained already
+		err = e.wait(ctx, e.deadline.Add(stopTime))
+	}
+	if err == nil {
+		drain := &operator.Call_DrainAgent{AgentId: &mesos.AgentID{Value: &id}}
+		_, err = c.Operator(ctx, &operator.Call{Type: operator.Call_DRAIN_AGENT.Enum(), DrainAgent: drain})
+	}
+	if err != nil {
+		e.withdrawNotice(ctx)
+		return fmt.Errorf("drain agent %s: %w", id, err)
+	}
+	_, err = followDrain(cmd, c, id, false)
+	return err
 }
 
 // drainPatience is how long a drain is followed without an answer, for example while the masters elect a leader.

@@ -39,6 +39,8 @@ type evacuation struct {
 	said   map[string]bool
 	// held describes a task that must stay to preserve a quorum, according to the frameworks' latest reports.
 	held string
+	// strict makes the drain fail, instead of killing tasks whose framework hasn't agreed.
+	strict bool
 }
 
 func newEvacuation(cmd *cobra.Command, c *client.Client, id string) *evacuation {
@@ -162,7 +164,10 @@ func (e *evacuation) wait(ctx context.Context, until time.Time) error {
 		case len(waiting) == 0:
 			return nil
 		case time.Now().After(e.deadline) && e.held != "":
-			return fmt.Errorf("the time to move is over, and %s; to stop it anyway, which can cost the quorum, pass --now", Escape(e.held))
+			return fmt.Errorf("the time to move is over, and %s; to stop it anyway, which can cost the quorum, pass --now to `mezzo agent drain`",
+				Escape(e.held))
+		case time.Now().After(until) && e.strict:
+			return fmt.Errorf("the time to move is over, and the drain still waits for %s", Escape(strings.Join(waiting, ", ")))
 		case time.Now().After(until):
 			e.say("no longer waiting for %s", strings.Join(waiting, ", "))
 			return nil
@@ -222,7 +227,7 @@ func (e *evacuation) waitingFor(s *evacuationState, start int64) []string {
 		}
 		switch {
 		case !present[id] || current && r.Left == 0:
-		case !f.GetConnected() && !e.movers[id]:
+		case !f.GetConnected() && !e.movers[id] && !e.strict:
 			e.say("%s isn't connected, so its tasks can't move first, and are killed even if that costs a job its quorum", name)
 		case !f.GetConnected():
 			waiting[name+" to connect"] = true

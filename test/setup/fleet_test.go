@@ -22,3 +22,16 @@ func runFleet(t *testing.T, shared, variables string, names ...string) {
 func TestOnlyAdministratorsRunSteps(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	runFleet(t, t.TempDir(), "", "steps.sh")
 }
+
+// Three masters and two more machines reboot once each, although the command is killed halfway. A service's client loses no request,
+// and a clustered job never lacks two members.
+func TestRebootFiveMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	shared := t.TempDir()
+	lan.ShareHAProxy(t, shared)
+	runFleet(t, shared, "", "reboot-prelude.sh", "reboot.sh")
+}
+
+// A reboot stops at a machine that can't reboot, doesn't, or stays away. It continues once that is repaired.
+func TestRebootStopsAndContinues(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runFleet(t, t.TempDir(), "", "reboot-prelude.sh", "reboot-stops.sh")
+}

@@ -15,8 +15,7 @@ func newCluster(o *cli.Options) *cobra.Command {
 		newClusterInit, newClusterJoin, newClusterLeave, newClusterToken, newClusterBackup, newClusterFollow,
 		newClusterRecover, newClusterKeepBackup,
 		newClusterApply, newClusterAdopt, newClusterRollback, newClusterExport, newClusterHistory,
-		newClusterRotate,
-		newClusterUpgrade,
+		newClusterUpgrade, newClusterReboot, newClusterRotate,
 	} {
 		cmd.AddCommand(sub(o))
 	}

@@ -66,6 +66,7 @@ func (a *Agent) ownFields() []field {
 		duration("launch_timeout", &a.LaunchTimeout).positive(&a.LaunchTimeout),
 		boolean("strict", &a.Strict),
 		oneOf("reconfiguration_policy", &a.ReconfigurationPolicy, "equal", "additive", "any"),
+		texts("reboot_command", &a.RebootCommand),
 		boolean("switch_user", &a.SwitchUser),
 		boolean("docker_volume_chown", &a.DockerVolumeChown),
 		count("volume_gid", &a.VolumeGID, 0),

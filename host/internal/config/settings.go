@@ -280,6 +280,8 @@ type Agent struct {
 	// ReconfigurationPolicy says whether an agent can restart with other resources and attributes ("any"), only with
 	// more ("additive"), or must keep those that it first registered with ("equal").
 	ReconfigurationPolicy string
+	// RebootCommand is the program, with its arguments, that `mezzo cluster reboot` runs instead of `systemctl reboot`.
+	RebootCommand []string
 	// DockerVolumeChown makes the task's user the owner of each writable volume, but not of the files in it.
 	DockerVolumeChown bool
 	// VolumeGID is an otherwise unused group ID that lets tasks of different users write to shared volumes. 0 means none.

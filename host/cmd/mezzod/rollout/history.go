@@ -24,6 +24,38 @@ type History struct {
 	Entries []Entry `json:"entries"`
 	// Highest is the highest revision that was ever rolled out. No number is used for two texts.
 	Highest int `json:"highest"`
+	// Reboot is zero unless `mezzo cluster reboot` is unfinished.
+	Reboot Reboot `json:"reboot,omitzero"`
+}
+
+// Reboot is the progress of `mezzo cluster reboot`.
+type Reboot struct {
+	// Done says when machines have passed their trial, by ID.
+	Done map[string]time.Time `json:"done"`
+	// Machine and Agent are the IDs of the one that the command is working on. WasInactive is set if an operator had deactivated it.
+	Machine     string `json:"machine"`
+	Agent       string `json:"agent"`
+	WasInactive bool   `json:"was_inactive"`
+	// Boot is the one that the command has told the machine to end. It's zero before that.
+	Boot Boot `json:"boot"`
+}
+
+// Boot identifies the time between two reboots of a machine.
+type Boot struct {
+	Kernel string `json:"kernel"`
+	// A configured Command may restart a container, which keeps the kernel's boot ID. So Agent then identifies the agent's process.
+	Command string `json:"command"`
+	Agent   string `json:"agent"`
+}
+
+// HasEnded reports whether the machine has rebooted. A change of the command restarts the agent, so that restart doesn't count.
+func (b Boot) HasEnded(now Boot) bool {
+	return b != Boot{} && (b.Kernel != now.Kernel || b.Command == now.Command && b.Agent != now.Agent)
+}
+
+// SaveReboot stores the progress of a reboot.
+func (d *Driver) SaveReboot(ctx context.Context, r Reboot) error {
+	return d.edit(ctx, "note the progress of a reboot", func(s *Stored) { s.History.Reboot = r })
 }
 
 // Entry is one rollout.

@@ -29,6 +29,11 @@ func (d *Driver) Trial(ctx context.Context, m *Machine) (test func(context.Conte
 	return t.test
 }
 
+// Retrial is like Trial, for a machine that can't rehearse because it's deactivated. withContainer demands that the container passes.
+func (d *Driver) Retrial(ctx context.Context, m *Machine, withContainer bool) (test func(context.Context) error) {
+	return (&tester{driver: d, machine: m, watch: trial.NewWatch(ctx, d.client, m.Daemons), worked: withContainer && !d.pace.NoTrial}).test
+}
+
 // rehearse notes how the machine works before the change, and reports whether it can run the trial container. It does that only once.
 func (t *tester) rehearse(ctx context.Context) bool {
 	if t.watch != nil {

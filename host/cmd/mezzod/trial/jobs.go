@@ -42,6 +42,8 @@ type jobsAPI struct {
 	// address is the scheduler's host and port.
 	address string
 	team    string
+	// teams has all teams.
+	teams []string
 }
 
 // findScheduler returns a client for a scheduler that responds. The client acts as team "default", or else as the first team.
@@ -59,6 +61,7 @@ func findScheduler(ctx context.Context, login *leader.Client) (jobsAPI, error) {
 		return api, err
 	}
 	for _, t := range listed.Teams {
+		api.teams = append(api.teams, t.Name)
 		if api.team == "" || t.Name == team.Default {
 			api.team = t.Name
 		}
