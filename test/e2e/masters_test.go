@@ -229,8 +229,8 @@ func TestMastersGuide(t *testing.T) {
 		{"manual-setup.md", "Grow from one master to three"},
 		{"manual-setup.md", "Replace a master"},
 		{"manual-upgrade.md", "Masters"},
-		{"backup.md", "Back up the registry"},
-		{"backup.md", "Restore the registry"},
+		{"manual-backup.md", "Back up the registry"},
+		{"manual-backup.md", "Restore the registry"},
 		{"manual-setup.md", "Recover from a lost majority"},
 	} {
 		m.follow(steps(t, "docs/"+section.page, section.heading))
