@@ -25,10 +25,12 @@ var inline = map[protoreflect.FullName]bool{
 
 // named are strings with a Go type of their own, which is written by hand.
 var named = map[protoreflect.FullName]string{
-	"mezzo.authorizer.v1.Finding.severity": "Severity",
-	"mezzo.isolator.v1.Hook.type":          "HookType",
-	"mezzo.isolator.v1.Limitation.reason":  "LimitationReason",
-	"mezzo.isolator.v1.Namespace.type":     "NamespaceType",
+	"mezzo.allocator.v1.Waiter.code":             "ReasonCode",
+	"mezzo.authorizer.v1.Finding.severity":       "Severity",
+	"mezzo.authorizer.v1.RevisionsResponse.jobs": "JobRules",
+	"mezzo.isolator.v1.Hook.type":                "HookType",
+	"mezzo.isolator.v1.Limitation.reason":        "LimitationReason",
+	"mezzo.isolator.v1.Namespace.type":           "NamespaceType",
 }
 
 // text are fields of bytes that are strings in Go. In a message, a string has to be UTF-8.
@@ -70,7 +72,7 @@ type value struct {
 	goType   func(*protogen.GeneratedFile) string
 	to, from protogen.GoIdent
 	fails    bool // from returns an error, too
-	list     bool // it stands for a repeated field
+	list     bool // it stands for a whole repeated field or map
 }
 
 // field is a field of a struct.
@@ -94,12 +96,18 @@ func (c *contract) fields(m *protogen.Message) ([]field, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f.Desc.FullName(), err)
 		}
-		out = append(out, field{Field: f, value: v, name: goName(string(f.Desc.Name()))})
+		out = append(out, field{Field: f, value: v, name: c.fieldName(f)})
 	}
 	return out, nil
 }
 
 func (c *contract) value(f *protogen.Field) (value, error) {
+	if v, ok := special[f.Desc.FullName()]; ok {
+		return v, nil
+	}
+	if c.handwritten && f.Desc.IsMap() && f.Desc.MapValue().Message() != nil {
+		return c.value(f.Message.Fields[1])
+	}
 	if name, ok := named[f.Desc.FullName()]; ok {
 		return value{goType: func(*protogen.GeneratedFile) string { return name },
 			to: protogen.GoIdent{GoName: "string"}, from: c.plain.Ident(name)}, nil
@@ -111,12 +119,15 @@ func (c *contract) value(f *protogen.Field) (value, error) {
 		if v, ok := library[m.Desc.FullName()]; ok {
 			return v, nil
 		}
+		if v, ok := special[m.Desc.FullName()]; ok && c.handwritten {
+			return v, nil
+		}
 		if m.Desc.ParentFile().Package() != c.Desc.Package() {
 			return value{}, fmt.Errorf("messages of %s need an entry in the table of libraries", m.Desc.ParentFile().Package())
 		}
-		name := m.GoIdent.GoName
-		return value{goType: func(*protogen.GeneratedFile) string { return name },
-			to: protogen.GoIdent{GoName: name + "ToProto"}, from: protogen.GoIdent{GoName: name + "FromProto"}, fails: c.fails(m)}, nil
+		v := pair("", c.prefix(m))
+		v.goType, v.fails = func(*protogen.GeneratedFile) string { return typeName(m) }, c.fails(m)
+		return v, nil
 	}
 	if f.Desc.Kind() == protoreflect.Int32Kind && !f.Desc.IsList() && !f.Desc.HasOptionalKeyword() {
 		return value{goType: func(*protogen.GeneratedFile) string { return "int" },
@@ -130,13 +141,8 @@ func (c *contract) value(f *protogen.Field) (value, error) {
 // themselves aren't supported.
 func (c *contract) fails(m *protogen.Message) bool {
 	return slices.ContainsFunc(m.Fields, func(f *protogen.Field) bool {
-		if f.Message == nil || f.Desc.IsMap() {
-			return false
-		}
-		if v, ok := library[f.Message.Desc.FullName()]; ok {
-			return v.fails
-		}
-		return c.fails(f.Message)
+		v, _ := c.value(f) // fields reports the error
+		return v.fails
 	})
 }
 
@@ -144,10 +150,11 @@ func (c *contract) fails(m *protogen.Message) bool {
 func scalar(f *protogen.Field) (string, error) {
 	if f.Desc.IsMap() {
 		key, element := f.Desc.MapKey().Kind(), f.Desc.MapValue().Kind()
-		if key != protoreflect.StringKind || element != protoreflect.StringKind {
+		if key != protoreflect.StringKind || f.Desc.MapValue().Message() != nil {
 			return "", fmt.Errorf("maps of %s to %s aren't supported", key, element)
 		}
-		return "map[string]string", nil
+		name, err := scalar(f.Message.Fields[1])
+		return "map[string]" + name, err
 	}
 	switch k := f.Desc.Kind(); k {
 	case protoreflect.BytesKind:

@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/compiler/protogen"
 )
@@ -27,14 +28,14 @@ func (c *contract) structure(m *protogen.Message, fields []field) {
 
 // toProto generates the function that encodes a struct.
 func (c *contract) toProto(m *protogen.Message, fields []field) {
-	g, name := c.converters, m.GoIdent.GoName
+	g, name, plain := c.converters, c.prefix(m), c.plain.Ident(typeName(m))
 	operation := m.Fields != nil && m.Fields[0].Desc.Name() == "operation_id"
 	g.P()
-	g.P("// ", name, "ToProto encodes a value of the type ", name, ".")
+	g.P("// ", name, "ToProto encodes a value of the type ", typeName(m), ".")
 	if operation {
-		g.P("func ", name, "ToProto(operationID string, x ", c.plain.Ident(name), ") *", m.GoIdent, " {")
+		g.P("func ", name, "ToProto(operationID string, x ", plain, ") *", m.GoIdent, " {")
 	} else {
-		g.P("func ", name, "ToProto(x ", c.plain.Ident(name), ") *", m.GoIdent, " {")
+		g.P("func ", name, "ToProto(x ", plain, ") *", m.GoIdent, " {")
 	}
 	g.P("return &", m.GoIdent, "{")
 	if operation {
@@ -46,6 +47,8 @@ func (c *contract) toProto(m *protogen.Message, fields []field) {
 			g.P(f.GoName, ": x.", f.name, ",")
 		case f.Desc.IsList() && !f.list:
 			g.P(f.GoName, ": ", convert.Ident("List"), "(x.", f.name, ", ", call(f.to), "),")
+		case f.Desc.IsMap() && !f.list:
+			g.P(f.GoName, ": ", convert.Ident("Map"), "(x.", f.name, ", ", call(f.to), "),")
 		case f.Desc.HasOptionalKeyword():
 			g.P(f.GoName, ": ", convert.Ident("ToOptional"), "(x.", f.name, ", ", call(f.to), "),")
 		default:
@@ -58,27 +61,28 @@ func (c *contract) toProto(m *protogen.Message, fields []field) {
 
 // fromProto generates the function that decodes a message.
 func (c *contract) fromProto(m *protogen.Message, fields []field) {
-	g, name := c.converters, m.GoIdent.GoName
+	g, name, plain := c.converters, c.prefix(m), c.plain.Ident(typeName(m))
 	g.P()
 	if !c.fails(m) {
 		g.P("// ", name, "FromProto decodes a message. nil is an empty one.")
-		g.P("func ", name, "FromProto(p *", m.GoIdent, ") ", c.plain.Ident(name), " {")
+		g.P("func ", name, "FromProto(p *", m.GoIdent, ") ", plain, " {")
 		if slices.ContainsFunc(fields, field.isPointer) {
 			g.P("if p == nil {")
-			g.P("return ", c.plain.Ident(name), "{}")
+			g.P("return ", plain, "{}")
 			g.P("}")
 		}
-		g.P("return ", c.plain.Ident(name), "{")
+		g.P("return ", plain, "{")
 		c.decodeSafe(fields)
 		g.P("}")
 		g.P("}")
 		return
 	}
 	g.P("// ", name, "FromProto decodes and validates a message. nil is an empty one.")
-	g.P("func ", name, "FromProto(p *", m.GoIdent, ") (x ", c.plain.Ident(name), ", err error) {")
-	g.P("x = ", c.plain.Ident(name), "{")
+	g.P("func ", name, "FromProto(p *", m.GoIdent, ") (x ", plain, ", err error) {")
+	g.P("x = ", plain, "{")
 	c.decodeSafe(fields)
 	g.P("}")
+	subject, arguments := c.subject(fields)
 	for _, f := range fields {
 		if !f.fails {
 			continue
@@ -86,13 +90,30 @@ func (c *contract) fromProto(m *protogen.Message, fields []field) {
 		decode := []any{call(f.from), "(p.Get", f.GoName, "())"}
 		if f.Desc.IsList() && !f.list {
 			decode = []any{convert.Ident("TryList"), "(p.Get", f.GoName, "(), ", call(f.from), ")"}
+		} else if f.Desc.IsMap() && !f.list {
+			decode = []any{convert.Ident("TryMap"), "(p.Get", f.GoName, "(), ", call(f.from), ")"}
 		}
 		g.P(append(append([]any{"if x.", f.name, ", err = "}, decode...), "; err != nil {")...)
-		g.P("return x, ", protogen.GoImportPath("fmt").Ident("Errorf"), `("`, f.Desc.Name(), `: %w", err)`)
+		g.P("return x, ", protogen.GoImportPath("fmt").Ident("Errorf"), `("`, subject, f.Desc.Name(), `: %w", `, arguments, "err)")
 		g.P("}")
 	}
 	g.P("return x, nil")
 	g.P("}")
+}
+
+// identifiers are the fields that say what a message is about.
+var identifiers = []string{"id", "framework_id", "agent_id", "role"}
+
+// subject returns a format and its arguments, with which an error names a message's identifiers. Only the contracts with
+// handwritten types need that, because one of their calls is about many agents and frameworks.
+func (c *contract) subject(fields []field) (format, arguments string) {
+	for _, f := range fields {
+		if name := string(f.Desc.Name()); c.handwritten && slices.Contains(identifiers, name) {
+			format += strings.TrimSuffix(name, "_id") + " %q: "
+			arguments += "x." + f.name + ", "
+		}
+	}
+	return format, arguments
 }
 
 // decodeSafe generates the fields that are always valid.

@@ -2,6 +2,7 @@
 package convert
 
 import (
+	"fmt"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
@@ -30,6 +31,25 @@ func TryList[A, B any](list []A, f func(A) (B, error)) ([]B, error) {
 		return y
 	})
 	return out, err
+}
+
+// Map converts the values of a map. An empty map becomes nil.
+func Map[A, B any](m map[string]A, f func(A) B) map[string]B {
+	out, _ := TryMap(m, func(x A) (B, error) { return f(x), nil })
+	return out
+}
+
+// TryMap is Map for values that can be invalid. It stops at the first error.
+func TryMap[A, B any](m map[string]A, f func(A) (B, error)) (out map[string]B, err error) {
+	if len(m) > 0 {
+		out = make(map[string]B, len(m))
+	}
+	for key, x := range m {
+		if out[key], err = f(x); err != nil {
+			return nil, fmt.Errorf("%q: %w", key, err)
+		}
+	}
+	return out, nil
 }
 
 // ToOptional encodes a value that can be missing.

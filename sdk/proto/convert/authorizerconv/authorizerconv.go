@@ -8,19 +8,8 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
-	"github.com/mezzo-cluster/mezzo/sdk/proto/convert"
 	authorizerv1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/authorizer/v1"
 )
-
-// SubjectToProto encodes a subject.
-func SubjectToProto(s authorizer.Subject) *authorizerv1.Subject {
-	return &authorizerv1.Subject{Principal: s.Principal, Groups: s.Groups, Claims: s.Claims, Authenticated: s.Authenticated}
-}
-
-// SubjectFromProto decodes a subject. nil is an unauthenticated one.
-func SubjectFromProto(p *authorizerv1.Subject) authorizer.Subject {
-	return authorizer.Subject{Principal: p.GetPrincipal(), Groups: p.GetGroups(), Claims: p.GetClaims(), Authenticated: p.GetAuthenticated()}
-}
 
 // RequestToProto encodes a request. It returns an error if a field has no JSON representation.
 func RequestToProto(r authorizer.Request) (*authorizerv1.AuthorizeRequest, error) {
@@ -110,38 +99,4 @@ func fieldsToProto(f authorizer.FieldSource) (*structpb.Value, error) {
 		return true
 	})
 	return structpb.NewStructValue(out), failed
-}
-
-// AnswerToProto encodes an answer.
-func AnswerToProto(a authorizer.Answer) *authorizerv1.AuthorizeResponse {
-	out := &authorizerv1.AuthorizeResponse{Revision: a.Revision, ValidUntil: convert.TimeToProto(a.ValidUntil), DependsOn: a.DependsOn}
-	for _, d := range a.Decisions {
-		out.Decisions = append(out.Decisions, &authorizerv1.Decision{Allowed: d.Allowed, Reason: d.Reason})
-	}
-	return out
-}
-
-// AnswerFromProto decodes an answer.
-func AnswerFromProto(p *authorizerv1.AuthorizeResponse) authorizer.Answer {
-	out := authorizer.Answer{Revision: p.GetRevision(), ValidUntil: convert.TimeFromProto(p.GetValidUntil()), DependsOn: p.GetDependsOn()}
-	for _, d := range p.GetDecisions() {
-		out.Decisions = append(out.Decisions, authorizer.Decision{Allowed: d.GetAllowed(), Reason: d.GetReason()})
-	}
-	return out
-}
-
-// RevisionToProto encodes a revision.
-func RevisionToProto(r authorizer.Revision) *authorizerv1.RevisionsResponse {
-	return &authorizerv1.RevisionsResponse{
-		Revision: r.ID, Loaded: convert.TimeToProto(r.Loaded), Problem: r.Problem, LogProblem: r.LogProblem,
-		SharedPolicies: r.SharedPolicies, SharedTeams: r.SharedTeams, Jobs: string(r.Jobs),
-	}
-}
-
-// RevisionFromProto decodes a revision.
-func RevisionFromProto(p *authorizerv1.RevisionsResponse) authorizer.Revision {
-	return authorizer.Revision{
-		ID: p.GetRevision(), Loaded: convert.TimeFromProto(p.GetLoaded()), Problem: p.GetProblem(), LogProblem: p.GetLogProblem(),
-		SharedPolicies: p.GetSharedPolicies(), SharedTeams: p.GetSharedTeams(), Jobs: authorizer.JobRules(p.GetJobs()),
-	}
 }

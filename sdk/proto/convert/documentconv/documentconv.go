@@ -17,6 +17,8 @@ var audiences = map[document.Audience]documentv1.Audience{
 	document.Private: documentv1.Audience_AUDIENCE_PRIVATE,
 }
 
+func audienceToProto(a document.Audience) documentv1.Audience { return audiences[a] }
+
 func audienceFromProto(p documentv1.Audience) document.Audience {
 	for audience, encoded := range audiences {
 		if encoded == p {
@@ -26,37 +28,14 @@ func audienceFromProto(p documentv1.Audience) document.Audience {
 	return ""
 }
 
-func keyToProto(k document.Key) *documentv1.Key { return &documentv1.Key{Owner: k.Owner, Name: k.Name} }
-
-func keyFromProto(p *documentv1.Key) document.Key {
-	return document.Key{Owner: p.GetOwner(), Name: p.GetName()}
-}
-
-func documentToProto(d document.Document) *documentv1.Document {
-	return &documentv1.Document{Key: keyToProto(d.Key), Version: d.Version, Audience: audiences[d.Audience], Data: d.Data}
-}
-
-func documentFromProto(p *documentv1.Document) document.Document {
-	return document.Document{
-		Key: keyFromProto(p.GetKey()), Version: p.GetVersion(), Audience: audienceFromProto(p.GetAudience()), Data: p.GetData(),
-	}
-}
-
 // WriteToProto encodes the changes of a write.
 func WriteToProto(changes []document.Change) *documentv1.WritesResponse {
-	return &documentv1.WritesResponse{Changes: convert.List(changes, func(c document.Change) *documentv1.Change {
-		return &documentv1.Change{Key: keyToProto(c.Key), Replaces: c.Replaces, Audience: audiences[c.Audience], Data: c.Data, Delete: c.Delete}
-	})}
+	return &documentv1.WritesResponse{Changes: convert.List(changes, changeToProto)}
 }
 
 // WriteFromProto decodes the changes of a write. It doesn't validate them.
 func WriteFromProto(p *documentv1.WritesResponse) []document.Change {
-	return convert.List(p.GetChanges(), func(c *documentv1.Change) document.Change {
-		return document.Change{
-			Key: keyFromProto(c.GetKey()), Replaces: c.GetReplaces(), Audience: audienceFromProto(c.GetAudience()),
-			Data: c.GetData(), Delete: c.GetDelete(),
-		}
-	})
+	return convert.List(p.GetChanges(), changeFromProto)
 }
 
 // ResultToProto encodes the result of a call to document.Writer.Write.
