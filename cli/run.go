@@ -104,12 +104,7 @@ func newRun(o *Options) *cobra.Command {
 			}
 			return cobra.MinimumNArgs(1)(cmd, a)
 		}), Example: runExample,
-		RunE: func(cmd *cobra.Command, a []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
 			job, err := f.job(a, o.ownName(cmd.Context()))
 			if err != nil {
 				return UsageError{err}
@@ -122,7 +117,7 @@ func newRun(o *Options) *cobra.Command {
 				r.console = &f.console
 			}
 			return r.run(cmd.Context(), &f, job)
-		},
+		}),
 	}
 	f.add(cmd.Flags())
 	f.addTeamFlags(cmd, o)
