@@ -1,11 +1,12 @@
 package image
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 )
 
 // syncedName marks a layer whose content has reached the disk. Waiting for that would slow down every pull, so a layer may be
@@ -91,10 +92,7 @@ func (s *Store) dropDamaged() error {
 			continue
 		}
 		var l Layer
-		b, err := os.ReadFile(filepath.Join(folder, Description))
-		if err == nil {
-			err = json.Unmarshal(b, &l)
-		}
+		err := jsonfile.Read(filepath.Join(folder, Description), &l)
 		if err == nil && l.Boot == s.config.Boot {
 			continue
 		}

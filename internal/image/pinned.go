@@ -2,8 +2,9 @@ package image
 
 import (
 	"cmp"
-	"encoding/json"
 	"os"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 )
 
 // A pinned request names a digest besides a tag. Its image has a description of its own, so that it outlasts the tag's next image.
@@ -25,7 +26,7 @@ func (s *Store) keepTagged(r Request, tagKey string) {
 		return
 	}
 	i := &Image{}
-	if text, err := os.ReadFile(s.description(tagKey)); err != nil || json.Unmarshal(text, i) != nil {
+	if jsonfile.Read(s.description(tagKey), i) != nil {
 		return
 	}
 	if !i.Is(r.Pin) {

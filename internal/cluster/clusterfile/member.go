@@ -1,7 +1,6 @@
 package clusterfile
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 )
 
 // The folders of an installed machine. The systemd units refer to these paths.
@@ -39,16 +40,13 @@ func MemberOf(ownFile string) (*Member, error) {
 	}
 	config, name := filepath.Dir(path), filepath.Base(path)
 	daemon := map[string]Daemon{"master.hcl": Master, "agent.hcl": Agent, "jobs.hcl": Scheduler}[name]
-	text, err := os.ReadFile(filepath.Join(config, RecordFile))
-	if daemon == "" || errors.Is(err, fs.ErrNotExist) {
-		return nil, nil //nolint:nilnil // the machine was set up by hand
-	}
 	var record struct {
 		Address string `json:"address"`
 		Port    int    `json:"port"`
 	}
-	if err == nil {
-		err = json.Unmarshal(text, &record)
+	err = jsonfile.Read(filepath.Join(config, RecordFile), &record)
+	if daemon == "" || errors.Is(err, fs.ErrNotExist) {
+		return nil, nil //nolint:nilnil // the machine was set up by hand
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", filepath.Join(config, RecordFile), err)

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
@@ -63,15 +64,11 @@ func recordTraits(folder string) error {
 		return err
 	}
 	file := filepath.Join(folder, RecordFile)
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
 	var record map[string]any
-	if err := json.Unmarshal(text, &record); err != nil || record["traits"] != nil {
+	if err := jsonfile.Read(file, &record); err != nil || record["traits"] != nil {
 		return err
 	}
 	record["traits"] = s.Traits
-	text, _ = json.MarshalIndent(record, "", "  ") // can't fail: the values come from JSON
+	text, _ := json.MarshalIndent(record, "", "  ") // can't fail: the values come from JSON
 	return atomicfile.Write(file, append(text, '\n'), 0o644)
 }

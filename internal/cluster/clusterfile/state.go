@@ -1,14 +1,13 @@
 package clusterfile
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 )
 
 // State is what a daemon keeps on disk about the cluster's file, so that it can start while no master answers.
@@ -45,14 +44,7 @@ func (m *Member) StateFile() string { return filepath.Join(m.Folder, "cluster-fi
 
 // State reads the daemon's state. A daemon that has never had a revision has the zero State.
 func (m *Member) State() (s State, _ error) {
-	text, err := os.ReadFile(m.StateFile())
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &s)
-	}
-	if err != nil {
+	if err := jsonfile.Read(m.StateFile(), &s); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s, fmt.Errorf("read the copy of the cluster's file: %w", err)
 	}
 	return s, nil

@@ -3,9 +3,10 @@ package clusterfile
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 )
 
 // Traits are what init or join has found out about a machine. They're recorded once, so that the machine's protections don't
@@ -41,10 +42,7 @@ type setup struct {
 
 func readSetup(folder string) (s setup, _ error) {
 	file := filepath.Join(folder, RecordFile)
-	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &s)
-	}
+	err := jsonfile.Read(file, &s)
 	if err == nil && s.Traits == nil {
 		s.Traits, err = TraitsOfLongFiles(folder)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
@@ -38,11 +39,7 @@ func (f folder) read() (map[document.Key]*document.Document, error) {
 		}
 		var d document.Document
 		path := filepath.Join(string(f), file.Name())
-		data, err := os.ReadFile(path)
-		if err == nil {
-			err = json.Unmarshal(data, &d)
-		}
-		if err != nil {
+		if err := jsonfile.Read(path, &d); err != nil {
 			return nil, fmt.Errorf("read the copy of a shared document: %w; delete %s, and the masters send the document again", err, path)
 		}
 		documents[d.Key] = &d

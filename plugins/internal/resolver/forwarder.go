@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -144,11 +145,7 @@ func (c *container) open() (err error) {
 	if syscall.Flock(int(c.lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil {
 		return errTaken
 	}
-	text, err := os.ReadFile(filepath.Join(c.folder, recordName))
-	if err == nil {
-		err = json.Unmarshal(text, &c.Record)
-	}
-	if err != nil {
+	if err := jsonfile.Read(filepath.Join(c.folder, recordName), &c.Record); err != nil {
 		return err
 	}
 	c.network, err = openNetwork(c.Network)

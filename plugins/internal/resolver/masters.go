@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/taskdns"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
@@ -36,8 +37,7 @@ type masters struct {
 func mastersFile(folder string) string { return folder + "-masters.json" }
 
 func readMasters(file string) (m masters) {
-	text, _ := os.ReadFile(file) // only clusters that machines have joined with tokens publish their masters
-	if json.Unmarshal(text, &m) != nil {
+	if jsonfile.Read(file, &m) != nil { // only clusters that machines have joined with tokens publish their masters
 		return masters{}
 	}
 	return m
@@ -155,7 +155,7 @@ func (s *Service) records() map[string]*Record {
 	folders, _ := os.ReadDir(s.Folder) // the folder appears with the first container
 	for _, folder := range folders {
 		var r Record
-		if text, err := os.ReadFile(filepath.Join(s.Folder, folder.Name(), recordName)); err == nil && json.Unmarshal(text, &r) == nil {
+		if jsonfile.Read(filepath.Join(s.Folder, folder.Name(), recordName), &r) == nil {
 			all[folder.Name()] = &r
 		}
 	}

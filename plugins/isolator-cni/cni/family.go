@@ -5,7 +5,6 @@ package cni
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 	"github.com/mezzo-cluster/mezzo/sdk/resource"
@@ -50,11 +50,7 @@ func portsIn(all resource.Resources) resource.Ranges {
 }
 
 func (i *Isolator) loadTenant(c isolator.Container) (t tenant, err error) {
-	b, err := os.ReadFile(filepath.Join(i.folder(c), tenantName))
-	if err == nil {
-		err = json.Unmarshal(b, &t)
-	}
-	if err != nil {
+	if err := jsonfile.Read(filepath.Join(i.folder(c), tenantName), &t); err != nil {
 		return t, fmt.Errorf("read the container's ports: %w", err)
 	}
 	return t, nil

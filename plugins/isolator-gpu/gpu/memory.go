@@ -5,11 +5,11 @@ package gpu
 import (
 	"encoding/json"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
@@ -27,8 +27,7 @@ type memory struct {
 // recall reads the list. It's empty if there is none, or if it was written with another configuration.
 func recall(folder string, devices []string) memory {
 	m := memory{file: filepath.Join(folder, "gpus.json")}
-	data, err := os.ReadFile(m.file)
-	if err != nil || json.Unmarshal(data, &m) != nil || !slices.Equal(m.Devices, devices) {
+	if jsonfile.Read(m.file, &m) != nil || !slices.Equal(m.Devices, devices) {
 		m.GPUs, m.Attributes = nil, nil
 	}
 	m.Devices = devices

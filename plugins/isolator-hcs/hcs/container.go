@@ -15,6 +15,7 @@ import (
 	"github.com/Microsoft/hcsshim"
 	"golang.org/x/sys/windows"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-hcs/layer"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
@@ -64,13 +65,7 @@ func (c container) write(name string, value any) error {
 }
 
 func (c container) read(name string, value any) error {
-	return patiently(func() error {
-		text, err := os.ReadFile(c.path(name))
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(text, value)
-	})
+	return patiently(func() error { return jsonfile.Read(c.path(name), value) })
 }
 
 // patiently repeats f for a few seconds while somebody else has the file open. Virus scanners do that, and so does a rename.

@@ -1,7 +1,7 @@
 // Package logship sends the output of containers to logger plugins. It reads the files stdout and stderr in the sandboxes, so
 // containers never wait for a logger, and it records how far it has come, so the next agent continues there.
 //
-// It imports the SDK, internal/encoding/jsonhead, internal/sys/plainfile and internal/turn.
+// It imports the SDK, and a few packages in internal.
 package logship
 
 import (
@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonhead"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/internal/turn"
@@ -137,10 +138,7 @@ func loadBrief(path string) (r record, labeled bool, err error) {
 
 func loadLabels(path string) (map[string]string, error) {
 	var r stored
-	data, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(data, &r)
-	}
+	err := jsonfile.Read(path, &r)
 	if r.Labels == nil {
 		return r.Container.Labels, err
 	}
