@@ -25,7 +25,7 @@ lacks ' valid ' admin cluster token list
 
 step a machine and a login sleep through one more
 laptop 9 cluster rotate --yes --save third
-laptop 7 agent list
+laptop 7 master list
 laptop 7 login list -o wide | grep "$(fingerprint third/*/ca.pem)"
 power_on 3
 serve 3 join >/dev/null

@@ -55,7 +55,7 @@ for n in 1 2 3; do
 	same "$(ask $n /documents/mezzo/tokens --oauth2-bearer "$(cat old-recovery)")" 401
 	for port in 5050 5055; do refused 'certificate' curl -sS -m 20 --cacert old-ca.pem https://10.7.0.$n:$port/health; done
 done
-refused 'fingerprint' laptop 8 agent list
+refused 'fingerprint' laptop 8 master list
 for token in "${tokens[@]}"; do refused "isn't the one in the token" on 6 mezzo cluster join "$token" --dir $dir --foreground; done
 same "$(admin cluster token list | grep -c ' revoked ')" "$(admin cluster token list | grep -cE '^[0-9a-f]{12} ')"
 refused "key doesn't fit" on 6 mezzo cluster init --restore keys/*/cluster.backup --key old.key --dir $dir --foreground
@@ -80,8 +80,8 @@ wait ${command[5]} || true
 serve 5 join "$(admin cluster token 2>/dev/null)" >/dev/null
 laptop 9 cluster rotate --yes --save later
 has_keys later/* 1 2 3 5
-refused 'fingerprint' laptop 8 agent list
+refused 'fingerprint' laptop 8 master list
 log_in 8 "$(fingerprint later/*/ca.pem)"
-laptop 8 agent list
+laptop 8 master list
 has_word 5
 echo all steps have passed
