@@ -3,6 +3,7 @@
 package deployment
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -25,11 +26,11 @@ func TestAnsible(t *testing.T) {
 	s.await("bin/mezzo ps | grep 'survivor.*RUNNING'")
 	s.on(4, "echo '# edited' >>/etc/mezzo/agent.hcl")
 	s.run("ln -sfn $MEZZO_RELEASES/1.1.0 dist")
-	s.follow("Upgrade or change it")
+	s.upgradeInOrder()
 	s.await("bin/mezzo ps | grep 'survivor.*RUNNING'")
 	s.on(4, "grep edited /etc/mezzo/agent.hcl")
 	for number := 1; number <= 5; number++ {
-		s.expect(s.on(number, "/proc/$(systemctl show -P MainPID mezzo-agent)/exe version"), `v1\.1\.0`, 1)
+		s.expectRunning(number, "1.1.0", "agent")
 	}
 
 	s.follow("Remove a machine")
@@ -43,6 +44,29 @@ func TestAnsible(t *testing.T) {
 	s.follow("Take it apart")
 	for number := 1; number <= 5; number++ {
 		s.expect(s.on(number, "ps -e -o comm; find /usr /etc /var -name '*mezzo*'"), `(?m)mezzo|^sleep`, 0)
+	}
+}
+
+// upgradeInOrder runs the playbook on five machines, of which the first two have one leader each. It must restart the masters, the
+// agents and the job schedulers in that order, each leader after its followers.
+func (s *site) upgradeInOrder() {
+	s.t.Helper()
+	s.expect(s.run("bin/mezzo master list"), `(?m)^master1 .* leader `, 1)
+	s.run("lead-schedulers 2")
+	s.expect(s.run("! "+playbook+" --limit master3"), "has left out master1, master2, agent1, agent2", 1)
+	s.follow("Upgrade or change it")
+	var last int
+	for _, daemon := range []struct {
+		machine int
+		name    string
+	}{{3, "master"}, {2, "master"}, {1, "master"}, {4, "agent"}, {5, "agent"}, {1, "jobs"}, {3, "jobs"}, {2, "jobs"}} {
+		s.expectRunning(daemon.machine, "1.1.0", daemon.name)
+		printed := s.on(daemon.machine, "systemctl show -P ExecMainStartTimestampMonotonic mezzo-"+daemon.name) // containers share that clock
+		started, err := strconv.Atoi(strings.TrimSpace(printed))
+		if err != nil || started < last {
+			s.t.Fatalf("mezzo-%s on machine %d has restarted too early: at %q, which is before %d", daemon.name, daemon.machine, printed, last)
+		}
+		last = started
 	}
 }
 

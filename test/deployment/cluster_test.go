@@ -50,16 +50,7 @@ func TestInitJoinAndLeave(t *testing.T) {
 	s.expect(s.on(3, "grep -rlsF "+token+" /etc/mezzo /var/lib/mezzo /var/log /root || true"), "/", 0)
 	s.expect(s.on(3, "mezzo cluster join --output json"), `"changed": ?false`, 1)
 
-	// Upgrading the package restarts the daemons, which keep using the files that `mezzo cluster init` and `join` wrote.
-	s.on(1, `printf 'job "everywhere" {\n type = "system"\n task {\n command = "exec sleep 10000"\n }\n}\n' | mezzo job run -`)
-	for number := 3; number >= 1; number-- {
-		s.await(fmt.Sprintf("ssh -F ~/.ssh/config 10.0.0.%d pgrep -x sleep", number))
-		task := s.on(number, "pgrep -x sleep")
-		s.on(number, "dpkg --force-confold --install /releases/1.1.0/*.deb; mezzo cluster join")
-		s.expect(s.on(number, "/proc/$(systemctl show -P MainPID mezzo-agent)/exe version"), `v1\.1\.0`, 1)
-		s.expect(s.on(number, "pgrep -x sleep"), task, 1)
-	}
-
+	s.upgradeWithDpkg()
 	s.applyGoodAndBadFile()
 
 	for number := 3; number >= 2; number-- {
@@ -74,6 +65,27 @@ func TestInitJoinAndLeave(t *testing.T) {
 	join(2, "--uses 1")
 	expectUnits(2, off, off, on)
 	s.on(1, "mezzo wait --agents 2")
+}
+
+// upgradeWithDpkg installs a new package on three machines, masters first. That must restart all daemons but the job schedulers,
+// which wait for `mezzo cluster upgrade`. The daemons keep using the files that init and join wrote.
+func (s *site) upgradeWithDpkg() {
+	s.t.Helper()
+	const schedulers = "for n in 1 2; do ssh -F ~/.ssh/config 10.0.0.$n systemctl show -P MainPID mezzo-jobs; done"
+	tasks, before := s.keepBusy(3), s.run(schedulers)
+	for _, machine := range []struct{ number, reminders int }{{2, 1}, {1, 1}, {3, 0}} {
+		printed := s.on(machine.number, "dpkg --force-confold --install /releases/1.1.0/*.deb; mezzo cluster join")
+		s.expect(printed, `scheduler still runs the previous version.*"mezzo cluster upgrade"`, machine.reminders)
+		s.expectRunning(machine.number, "1.1.0", "agent")
+	}
+	s.expect(s.run(schedulers), "^"+before+"$", 1)
+	s.expect(s.on(1, "mezzo status || true"), "the daemons run different versions", 1) // these machines may lack WireGuard
+
+	s.t.Log(s.on(1, "mezzo cluster upgrade --yes --healthy-for 2s"))
+	for number := 1; number <= 2; number++ {
+		s.expectRunning(number, "1.1.0", "master", "jobs")
+	}
+	s.expectTasks(tasks)
 }
 
 // applyGoodAndBadFile checks that systemd restarts the daemons of three machines with the cluster's file, and that an agent

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// A package is installed and started. An upgrade keeps the task and the configuration, and removal ends everything.
+// A package is installed and started. An upgrade restarts all daemons of a machine that was set up by hand, and keeps the task and
+// the configuration. Removal ends everything.
 func TestPackage(t *testing.T) {
 	for format, commands := range map[string]struct{ install, remove string }{
 		"deb": {"dpkg --install", "dpkg --purge"},
@@ -21,7 +22,7 @@ func TestPackage(t *testing.T) {
 			s := newSite(t)
 			s.boot(format)
 			s.on(1, commands.install+" /releases/1.0.0/*."+format+`
-				systemctl enable --now mezzo-master mezzo-agent
+				systemctl enable --now mezzo-master mezzo-agent mezzo-jobs
 				mezzo wait
 				echo '# edited' >>/etc/mezzo/agent.hcl
 				mv /etc/mezzo/policies/main.rego /etc/mezzo/policies/authz.rego; echo >>/etc/mezzo/policies/data.json; cp -r /etc/mezzo/policies /run/policies
@@ -31,7 +32,7 @@ func TestPackage(t *testing.T) {
 
 			s.on(1, commands.install+" /releases/1.1.0/*."+format+"; mezzo wait; grep edited /etc/mezzo/agent.hcl")
 			s.on(1, "diff -r /run/policies /etc/mezzo/policies")
-			s.expect(s.on(1, "for d in master agent; do /proc/$(systemctl show -P MainPID mezzo-$d)/exe version; done"), `v1\.1\.0`, 2)
+			s.expectRunning(1, "1.1.0", "master", "agent", "jobs")
 			s.expect(s.on(1, "pgrep -u mezzo-task sleep"), pid, 1)
 			s.expect(s.on(1, "mezzo ps"), "survivor.*RUNNING", 1)
 			s.on(1, "mezzo run -- true")

@@ -41,7 +41,7 @@ func (s *site) awaitOutput(command, want string) {
 // logIfFailed shows the machines' consoles, units and logs.
 func (s *site) logIfFailed() {
 	if s.t.Failed() {
-		s.t.Log(s.run(`tail -n 5 ~/*.log
+		s.t.Log(s.run(`find ~ -maxdepth 1 -name "*.log" -exec tail -n 5 {} + # only virtual machines have consoles
 			for n in 1 2; do ssh -F ~/.ssh/config 10.0.0.$n "systemctl --failed; journalctl -n 15 -o cat -u 'mezzo-*'" || true; done`))
 	}
 }
