@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/filecheck"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rollout"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/teamfile"
@@ -125,12 +126,7 @@ also an unfinished one. A rollback is a rollout, too, so a second one undoes the
 
 // withClusterFile makes a command read the cluster's file and its history, and then call run.
 func withClusterFile(o *cli.Options, cmd *cobra.Command, run func(io.Writer, rollout.Stored) error) *cobra.Command {
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		c, err := o.Client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
+	cmd.RunE = o.Connected(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		s, err := rollout.Read(cmd.Context(), c)
 		if err != nil {
 			return err
@@ -139,7 +135,7 @@ func withClusterFile(o *cli.Options, cmd *cobra.Command, run func(io.Writer, rol
 			fmt.Fprintln(cmd.ErrOrStderr(), "Warning: a rollout is unfinished, so some machines have another revision; see `mezzo status`")
 		}
 		return run(cmd.OutOrStdout(), s)
-	}
+	})
 	return cli.ForAdministrators(cmd)
 }
 

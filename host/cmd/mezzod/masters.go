@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/clusteradmin"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
@@ -23,12 +24,7 @@ func newMasterList(o *cli.Options) *cobra.Command {
 		Use: "list", Short: "List the masters and their health", Args: cli.Args(cobra.NoArgs),
 		Long:    "Lists the masters, and says how many of them can fail. It also works while there is no leader.",
 		Example: "  mezzo master list\n  mezzo master list -o json | jq -e 'all(.healthy)'",
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			var members []raftstore.Member
 			if err := c.GetJSON(cmd.Context(), nil, "/masters", &members); err != nil {
 				return err
@@ -44,9 +40,9 @@ func newMasterList(o *cli.Options) *cobra.Command {
 			if err := o.Print(cmd.OutOrStdout(), r); err != nil || o.Output == "json" {
 				return err
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", summary)
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "\n%s\n", summary)
 			return err
-		},
+		}),
 	}
 }
 
@@ -72,12 +68,7 @@ refuses if the remaining masters would have no healthy majority.`,
 func memberChange(o *cli.Options, verb, done string, cmd *cobra.Command) *cobra.Command {
 	dryRun := cmd.Flags().Bool("dry-run", false, "only check and explain the change")
 	cmd.Args = cli.Args(cobra.ExactArgs(1))
-	cmd.RunE = func(cmd *cobra.Command, a []string) error {
-		c, err := o.Client()
-		if err != nil {
-			return err
-		}
-		defer c.Close()
+	cmd.RunE = o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
 		text := cmd.OutOrStdout()
 		if o.Output == "json" {
 			text = io.Discard
@@ -99,7 +90,7 @@ func memberChange(o *cli.Options, verb, done string, cmd *cobra.Command) *cobra.
 			return o.Print(cmd.OutOrStdout(), cli.Rows{Value: plan})
 		}
 		return nil
-	}
+	})
 	return cmd
 }
 

@@ -191,12 +191,7 @@ to the old one and takes over when it is ready. If it fails, the old process con
 If that process crashes later, the daemon restarts it with the last program and configuration that worked.
 Tasks aren't affected, but a reload or crash of their runtime, such as isolator linux, ends 'mezzo exec' sessions.`,
 		Example: "  mezzo plugin reload allocator drf\n  mezzo plugin reload --agent node1 isolator cgroups",
-		RunE: func(cmd *cobra.Command, a []string) error {
-			c, err := o.Client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
+		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
 			at, err := cli.FindAgent(cmd.Context(), c, agent)
 			if err != nil {
 				return err
@@ -214,7 +209,7 @@ Tasks aren't affected, but a reload or crash of their runtime, such as isolator 
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "Reloaded %s %q.\n", a[0], a[1])
 			return err
-		},
+		}),
 	}
 	cli.AskAgent(cmd, &agent)
 	return cmd
