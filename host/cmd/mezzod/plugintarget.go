@@ -4,16 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rollout"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/trial"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // changeTimeout is how long an agent may take to download and start a version.
@@ -100,23 +99,17 @@ func (t *target) change(ctx context.Context, version string, why plugin.Reason) 
 		t.version, t.perhaps = version, ""
 		return nil
 	}
-	if !refused(err) && version != t.version {
+	if !rollout.IsFinal(err) && version != t.version {
 		t.perhaps = version
 	}
 	return fmt.Errorf("%s: %w", t.agent.Name, err)
-}
-
-// refused reports whether an error means that the agent has changed nothing, and that trying again won't help.
-func refused(err error) bool {
-	var e *leader.StatusError
-	return errors.As(err, &e) && e.Status/100 == 4 && e.Status != http.StatusTooManyRequests
 }
 
 // persist retries call until it succeeds, the agent refuses it, or the operator's timeout expires.
 func (t *target) persist(ctx context.Context, call func() error) error {
 	pause := backoff.Backoff{First: 100 * time.Millisecond, Last: time.Second}
 	for end := time.Now().Add(t.rollout.patience); ; {
-		if err := call(); err == nil || refused(err) || time.Now().After(end) || pause.Wait(ctx) != nil {
+		if err := call(); err == nil || rollout.IsFinal(err) || time.Now().After(end) || pause.Wait(ctx) != nil {
 			return err
 		}
 	}

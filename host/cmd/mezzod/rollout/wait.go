@@ -28,7 +28,8 @@ func (d *Driver) Retry(ctx context.Context, try func(context.Context) error) err
 	return retry(ctx, d.pace.wayBack(), try)
 }
 
-func isFinal(err error) bool {
+// IsFinal reports whether trying again won't help: a daemon has refused the request and changed nothing, or Final has marked the error.
+func IsFinal(err error) bool {
 	if refusal, answered := errors.AsType[*leader.StatusError](err); answered {
 		return refusal.Status/100 == 4 && refusal.Status != http.StatusTooManyRequests
 	}
@@ -43,7 +44,7 @@ func retry(ctx context.Context, patience time.Duration, try func(context.Context
 		once, cancel := context.WithTimeout(ctx, tryTimeout)
 		err := try(once)
 		cancel()
-		if err == nil || isFinal(err) {
+		if err == nil || IsFinal(err) {
 			return err
 		}
 		if time.Now().After(end) {
@@ -95,7 +96,7 @@ func (s *survey) checkReports(machines []*Machine, check reportCheck) (first err
 			if now := s.daemon(m, before.Kind); now != nil {
 				err = check(now.Settings)
 			}
-			if err != nil && (first == nil || isFinal(err) && !isFinal(first)) {
+			if err != nil && (first == nil || IsFinal(err) && !IsFinal(first)) {
 				first = fmt.Errorf("on %s, the %s %w", m, before.Kind, err)
 			}
 		}
