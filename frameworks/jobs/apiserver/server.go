@@ -164,8 +164,9 @@ func (s *Server) forAdmins(part string, next handler, others ...string) handler 
 			return err
 		}
 		// A master's machine backs up the cluster with the cluster's key, whatever the policies say. An archive is always encrypted.
-		hasKey := who.Principal == team.Scheduler && who.Claims[team.SchedulerClaim] != ""
-		if r = s.from(r, who, ""); who.In(others) || hasKey && part == access.Backup && r.URL.Query().Has("archive") {
+		hasKey := who.Principal == team.Scheduler && who.Claims[team.SchedulerClaim] == "true"
+		isArchive := part == access.Backup && r.URL.Query().Has("archive")
+		if r = s.from(r, who, ""); who.In(others) || hasKey && isArchive {
 			return s.admitted(admins, next)(w, r)
 		}
 		permit, err := s.policies.ForScheduler(r.Context(), who, s.Roster().membership(who, part), part)

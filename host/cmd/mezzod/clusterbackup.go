@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -49,7 +51,12 @@ func newClusterKeepBackup(*cli.Options) *cobra.Command {
 		Use: "keep-backup FILE", Short: "Back up the cluster on this master's machine, if that is due", Hidden: true,
 		Args: cli.Args(cobra.ExactArgs(1)), Example: "  mezzo cluster keep-backup /etc/mezzo/master.hcl",
 		RunE: func(cmd *cobra.Command, a []string) error {
-			return json.NewEncoder(cmd.OutOrStdout()).Encode(machine.KeepBackup(cmd.Context(), a[0]))
+			ctx, cancel := context.WithCancel(cmd.Context())
+			go func() {
+				defer cancel()
+				_, _ = io.Copy(io.Discard, cmd.InOrStdin()) // the input ends when the master does
+			}()
+			return json.NewEncoder(cmd.OutOrStdout()).Encode(machine.KeepBackup(ctx, a[0]))
 		},
 	}
 }

@@ -22,10 +22,8 @@ func (m *masterDaemon) keepBackups(ctx context.Context) {
 	m.backup.Store(&replica.BackupReport{Deadline: firstDeadline})
 	retry := backoff.Backoff{First: 5 * time.Second, Last: 10 * time.Minute}
 	for pause := retry.First; backoff.Sleep(ctx, pause) == nil; {
-		var report replica.BackupReport
-		self, _ := os.Executable() // if this fails, so does the command
-		out, err := exec.CommandContext(ctx, self, "cluster", "keep-backup", m.Path).Output()
-		if err = cmp.Or(err, json.Unmarshal(out, &report)); err != nil {
+		report, err := m.runKeepBackup(ctx)
+		if err != nil {
 			report = *m.backup.Load()
 			report.Reason, report.Failed = "run `mezzo cluster keep-backup`: "+err.Error(), true
 		}
@@ -41,6 +39,19 @@ func (m *masterDaemon) keepBackups(ctx context.Context) {
 			pause = retry.Next()
 		}
 	}
+}
+
+func (m *masterDaemon) runKeepBackup(ctx context.Context) (report replica.BackupReport, _ error) {
+	self, _ := os.Executable() // if this fails, so does the command
+	cmd := exec.CommandContext(ctx, self, "cluster", "keep-backup", m.Path)
+	if _, err := cmd.StdinPipe(); err != nil { // the command ends with its input, so it never outlives a master that was killed
+		return report, err
+	}
+	out, err := cmd.Output()
+	if err == nil {
+		err = json.Unmarshal(out, &report)
+	}
+	return report, err
 }
 
 func (m *masterDaemon) backupMetrics(into map[string]float64) {

@@ -51,19 +51,26 @@ func (m *Machine) backupDir() string { return filepath.Join(m.data, "backups") }
 func KeepBackup(ctx context.Context, file string) replica.BackupReport {
 	ctx, cancel := context.WithTimeout(ctx, 6*time.Hour)
 	defer cancel()
+	settings, err := config.LoadUnlocked(file) // no plugin runs here, and during an upgrade the lock file may not match them yet
+	if err != nil {
+		return withError(replica.BackupReport{}, err)
+	}
 	var last kept
-	m, openErr := OfAgent(file)
-	settings, err := config.Load(file)
-	if err = cmp.Or(openErr, err); err == nil {
+	m, err := OfAgent(file)
+	if err == nil {
 		err = m.keepBackup(ctx, settings.Master, &last)
 	}
-	if last.File != "" {
-		last.Deadline = last.Taken.Add(settings.Master.BackupInterval + min(settings.Master.BackupInterval, time.Hour))
+	if interval := settings.Master.BackupInterval; last.File != "" {
+		last.Deadline = last.Taken.Add(interval + min(interval, time.Hour))
 	}
+	return withError(last.BackupReport, err)
+}
+
+func withError(report replica.BackupReport, err error) replica.BackupReport {
 	if err != nil {
-		last.Reason, last.Failed = display.Ends(err.Error(), 1<<10), !errors.Is(err, errPostponed)
+		report.Reason, report.Failed = display.Ends(err.Error(), 1<<10), !errors.Is(err, errPostponed)
 	}
-	return last.BackupReport
+	return report
 }
 
 // keepBackup leaves the description of the latest good backup in last, also if it fails.
@@ -73,7 +80,8 @@ func (m *Machine) keepBackup(ctx context.Context, conf *config.Master, last *kep
 		return err
 	}
 	lastFile := filepath.Join(m.backupDir(), "last.json")
-	if text, _ := os.ReadFile(lastFile); json.Unmarshal(text, last) != nil || last.Keys != hashOf(keys) || !exists(last.File) {
+	text, _ := os.ReadFile(lastFile) // if it's missing or damaged, a backup is due
+	if json.Unmarshal(text, last) != nil || last.Keys != hashOf(keys) || !exists(last.File) {
 		*last = kept{}
 	}
 	if time.Since(last.Taken).Abs() >= conf.BackupInterval { // Abs, because the clock may have been set back
@@ -119,7 +127,10 @@ func (m *Machine) addBackup(ctx context.Context, room int64, previous string) (m
 		return made, err
 	}
 	defer c.Close()
-	if err := cmp.Or(os.MkdirAll(m.backupDir(), 0o700), m.dropBackups(room/2, previous)); err != nil {
+	if err := os.MkdirAll(m.backupDir(), 0o700); err != nil {
+		return made, err
+	}
+	if err := m.dropBackups(room/2, previous); err != nil {
 		return made, err
 	}
 	partial, err := createPartial(filepath.Join(m.backupDir(), "next"))
@@ -136,7 +147,10 @@ func (m *Machine) addBackup(ctx context.Context, room int64, previous string) (m
 		_, err := Source{File: partial.Name(), KeyFile: m.keyFile()}.open()
 		return err
 	})
-	return made, cmp.Or(err, atomicfile.SyncDir(m.backupDir()))
+	if err != nil {
+		return made, err
+	}
+	return made, atomicfile.SyncDir(m.backupDir())
 }
 
 // dropBackups deletes the oldest backups until the rest fit into room, and take no more than the disk has to spare. It never deletes the
@@ -170,7 +184,8 @@ type boundedFile struct {
 
 // Write implements io.Writer.
 func (b *boundedFile) Write(data []byte) (n int, _ error) {
-	switch b.room -= int64(len(data)); {
+	b.room -= int64(len(data))
+	switch {
 	case b.room < 0:
 		b.err = errors.New("the backup needs more than half of backup_size; raise that setting of the masters")
 	case b.guard.Take(len(data), 0) != nil:
@@ -195,7 +210,8 @@ func sendToRestic(ctx context.Context, path string, variables []byte, retention 
 	defer file.Close()
 	environment, hidden := os.Environ(), []string{}
 	for name, value := range values {
-		if environment = append(environment, name+"="+value); len(value) > 3 { // any value may be a secret, so messages get its name
+		environment = append(environment, name+"="+value)
+		if len(value) > 3 { // any value may be a secret, so messages get its name
 			hidden = append(hidden, value, "$"+name)
 		}
 	}

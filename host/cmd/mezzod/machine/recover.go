@@ -51,14 +51,18 @@ func (m *Machine) Recover(ctx context.Context, timeout time.Duration, confirm fu
 		return err
 	}
 	defer unlock()
-	if supervisor := newSupervisor(m); supervisor.running(ctx, agent) {
+	switch supervisor := newSupervisor(m); {
+	case supervisor.running(ctx, agent):
 		m.services = delegate{supervisor}
-	} else if m.services = (systemd{}); !m.installed() || checkUnits(ctx, r.Kind) != nil {
+	case m.installed() && checkUnits(ctx, r.Kind) == nil:
+		m.services = systemd{}
+	default:
 		return fmt.Errorf("first start this machine's daemons with %s, and leave that running", m.command("join --foreground"))
 	}
 	former, progress := formerMasters{}, filepath.Join(m.dataDir(master), "recovering.json")
 	text, _ := os.ReadFile(progress) // it's missing unless an earlier command was interrupted
-	resumed, hasLeader := json.Unmarshal(text, &former) == nil, m.hasLeader(ctx, r.at(masterPort))
+	resumed := json.Unmarshal(text, &former) == nil
+	hasLeader := m.hasLeader(ctx, r.at(masterPort))
 	if hasLeader && !resumed {
 		return errHasMajority
 	}
@@ -74,7 +78,8 @@ func (m *Machine) Recover(ctx context.Context, timeout time.Duration, confirm fu
 	if err != nil {
 		return err
 	}
-	if err = m.finishRecovery(ctx, r, timeout, former); err != nil && !errors.Is(err, errHasMajority) {
+	err = m.finishRecovery(ctx, r, timeout, former)
+	if err != nil && !errors.Is(err, errHasMajority) {
 		return fmt.Errorf("%w. To continue, run this command again", err)
 	}
 	return errors.Join(err, os.Remove(progress))
@@ -118,8 +123,11 @@ func (m *Machine) finishRecovery(ctx context.Context, r *record, timeout time.Du
 	}
 	defer c.Close()
 	all, err := survey(ctx, c)
-	if err != nil || len(all.masters) > 1 { // if masters have joined since an interrupted recovery, they may be the former ones
-		return cmp.Or(err, errHasMajority)
+	if err != nil {
+		return err
+	}
+	if len(all.masters) > 1 { // if masters have joined since an interrupted recovery, they may be the former ones
+		return errHasMajority
 	}
 	for _, s := range all.schedulers {
 		if s != r.scheduler() {
@@ -131,7 +139,10 @@ func (m *Machine) finishRecovery(ctx context.Context, r *record, timeout time.Du
 			err = errors.Join(err, m.removeIfLost(ctx, c, r, all, other))
 		}
 	}
-	if err := cmp.Or(err, m.await(ctx, r, timeout, m.groupSteps(r)...)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := m.await(ctx, r, timeout, m.groupSteps(r)...); err != nil {
 		return err
 	}
 	m.say("The cluster works again, with one master. Add more with `mezzo cluster token --master`.")
@@ -199,8 +210,11 @@ func (m *Machine) addRecoveryUser(ctx context.Context, hash user.Hash) error {
 		logins.Users[recoveryUser] = user.User{Hash: hash}
 		return nil
 	})
-	return cmp.Or(err, replica.Edit(ctx, c, replica.Teams, document.Cluster, note, func(teams *team.Document) error {
+	if err != nil {
+		return err
+	}
+	return replica.Edit(ctx, c, replica.Teams, document.Cluster, note, func(teams *team.Document) error {
 		teams.Admins = append(slices.DeleteFunc(teams.Admins, func(name string) bool { return name == recoveryUser }), recoveryUser)
 		return nil
-	}))
+	})
 }

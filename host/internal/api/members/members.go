@@ -147,7 +147,8 @@ func (a *API) audited(path, action string, do func(ctx context.Context, name str
 		var result any
 		entry := auth.Entry{Principal: who, Address: r.RemoteAddr, Action: action, Object: name}
 		// With the cluster's key, a master's machine joins, leaves and makes encrypted backups, whatever the policies say.
-		if !who.Scheduler || path == backupPath && !r.URL.Query().Has("sealed") {
+		isPlainBackup := path == backupPath && !r.URL.Query().Has("sealed")
+		if !who.Scheduler || isPlainBackup {
 			entry.Revision, err = a.Control.Check(r.Context(), who, authorizer.GetEndpointWithPath, &auth.Endpoint{Path: path, Method: http.MethodPost})
 		}
 		if err = endpoint.AccessError(err); err == nil {

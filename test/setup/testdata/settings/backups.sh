@@ -15,6 +15,19 @@ restores() {
 	reset "$1"
 }
 
+# backup_statuses LOGIN asks for both encrypted parts of a backup, and then for both plain ones, with the secret that the key gives a login.
+backup_statuses() {
+	local secret ask
+	secret=$(printf 'mezzo scheduler login v1\0%s' "$1" | openssl dgst -sha256 -hmac "$(on 1 head -1 $dir/cluster.key)" -r | cut -c -64)
+	ask=(curl -s -o /dev/null -w '%{http_code}\n' --cacert ca.pem -u "$1:$secret")
+	{
+		"${ask[@]}" -d '' "https://$masters/registry/backup?sealed"
+		"${ask[@]}" 'https://10.7.0.1:5055/v1/backup?archive'
+		"${ask[@]}" -d '' "https://$masters/registry/backup"
+		"${ask[@]}" https://10.7.0.1:5055/v1/backup
+	} | xargs
+}
+
 step the first backup needs no command
 power_on 1
 found
@@ -24,10 +37,11 @@ earliest=$(latest)
 metrics | grep -x 'mezzo_backup_overdue 0'
 
 step the key of the cluster gets no plain backup
-secret=$(printf 'mezzo scheduler login v1\0mezzo-jobs' | openssl dgst -sha256 -hmac "$(on 1 head -1 $dir/cluster.key)" -r | cut -c -64)
-with_key() { curl -s -o /dev/null -w '%{http_code}' --cacert ca.pem -u "mezzo-jobs:$secret" "$@"; }
-same "$(with_key -d '' "https://$masters/registry/backup?sealed") $(with_key -d '' "https://$masters/registry/backup")" '200 403'
-same "$(with_key 'https://10.7.0.1:5055/v1/backup?archive') $(with_key https://10.7.0.1:5055/v1/backup)" '200 403'
+same "$(backup_statuses mezzo-jobs)" '200 200 403 403'
+
+step the logins that are derived from the key for others get no backup
+admin team apply --yes - <<<'team "shop" {}' >/dev/null
+for login in shop mezzo-metrics; do eventually "same \"\$(backup_statuses $login)\" '403 403 403 403'"; done
 
 step the policies allow no backups from now on
 admin policy pull /mnt/tmp/policies >/dev/null
@@ -76,10 +90,17 @@ admin job run large.hcl >/dev/null
 configure $'backup_interval = "10s"\nbackup_size = "1MiB"'
 eventually "refused 'Problem: +on m1: the backup has failed: .*half of backup_size' admin status"
 on 1 cmp "$good" restic.backup
-lacks partial on 1 ls -a $dir/backups
+eventually "lacks partial on 1 ls -a $dir/backups"
+
+step a full disk replaces nothing
+on 1 sh -ec "mkdir /run/small; mount -t tmpfs -o size=2m tmpfs /run/small; cp $good $dir/backups/last.json /run/small"
+on 1 mount --bind /run/small $dir/backups
+configure 'backup_interval = "10s"'
+eventually "refused 'Problem: +on m1: the backup has failed: .*(no room|no space left)' admin status"
+on 1 cmp "$good" restic.backup
+on 1 umount --lazy $dir/backups
 
 step without the job scheduler, the backup becomes overdue
-configure 'backup_interval = "10s"'
 eventually "latest | grep -vx $good"
 on 1 sh -c "kill \$(cat $dir/jobs.pid)"
 eventually "refused 'Problem: +on m1: the backup is overdue: waiting for the cluster' admin status"
