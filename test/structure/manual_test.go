@@ -185,3 +185,25 @@ func TestGuidesAreShort(t *testing.T) {
 		}
 	}
 }
+
+// The manual describes one release. What differs in older ones belongs in the upgrade guide.
+func TestOnlyUpgradeGuideNamesOldReleases(t *testing.T) {
+	t.Parallel()
+	var old []string
+	for _, m := range regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+)$`).FindAllStringSubmatch(textOf(t, "CHANGELOG.md"), -1)[1:] {
+		old = append(old, regexp.QuoteMeta(m[1]))
+	}
+	named := regexp.MustCompile(`[ (]v?(` + strings.Join(old, "|") + `)\b`)
+	// The other pages have such numbers as versions of plugins and of other people's programs.
+	exempt := []string{"docs/upgrade.md", "docs/extensions.md", "docs/reference/compatibility.md"}
+	for _, page := range pages(t) {
+		if !strings.HasPrefix(page, "docs/") && page != "README.md" || slices.Contains(exempt, page) {
+			continue
+		}
+		for line := range strings.Lines(codeBlock.ReplaceAllString(textOf(t, page), "")) {
+			if named.MatchString(line) {
+				t.Errorf("%s names an old release; move that to docs/upgrade.md:\n%s", page, line)
+			}
+		}
+	}
+}
