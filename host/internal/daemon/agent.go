@@ -77,6 +77,7 @@ type agentDaemon struct {
 	welcome    atomic.Pointer[linkv1.Welcome] // the last master's
 	advertised string
 	source     atomic.Value // the netip.Addr from which the agent has last connected to a master
+	refused    atomic.Bool  // see join.Agent.Refused
 	containers containerizer.Containerizer
 	dropCache  func() // deletes the cached downloads
 	launched   *adhoc.Table

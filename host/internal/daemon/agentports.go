@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/runstore"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
+	"github.com/mezzo-cluster/mezzo/host/internal/link/transport"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -62,6 +63,9 @@ func (a *agentDaemon) likelyIP(configured string) string {
 func (a *agentDaemon) notingSource(dial link.Dial) link.Dial {
 	return func(ctx context.Context, master string) (net.Conn, error) {
 		conn, err := dial(ctx, master)
+		if transport.IsRefusal(err) {
+			a.refused.Store(true)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -28,6 +28,7 @@ func (a *agentDaemon) join(ctx context.Context) error {
 	}
 	joiner := transport.Joiner(a.conf, nil)
 	joiner.Current = a.masters
+	joiner.Refused = func() bool { return a.refused.Swap(false) }
 	err := joiner.Start(ctx, a.Log)
 	if err != nil && ctx.Err() != nil {
 		return errStopped

@@ -43,15 +43,19 @@ func (r *Rotation) Path(name string) string {
 }
 
 // createKeys saves a new cluster key and a new CA on this machine.
-func (r *Rotation) createKeys(current *x509.Certificate) error {
-	ca, _, err := bootstrap.NewCA(time.Now(), clusterca.Lineage(current))
+func (r *Rotation) createKeys() error {
+	ca, _, err := bootstrap.NewCA(time.Now(), clusterca.Lineage(r.currentCA))
 	if err != nil {
 		return fmt.Errorf("create a CA: %w", err)
 	}
 	data, _ := json.Marshal(ca) //nolint:gosec // only its owner can read the file; can't fail
 	r.state.ID, r.state.Phase = time.Now().Format("20060102-")+strings.ToLower(rand.Text()[:6]), accepting
-	err = errors.Join(certificate.Save(r.Path(keyFile), bootstrap.NewClusterKey()), certificate.Save(r.Path(secretCAFile), data))
-	if err := errors.Join(err, atomicfile.SyncDir(r.Dir)); err != nil {
+	for name, content := range map[string][]byte{keyFile: bootstrap.NewClusterKey(), secretCAFile: data} {
+		if err := certificate.Save(r.Path(name), content); err != nil {
+			return fmt.Errorf("save the new key: %w", err)
+		}
+	}
+	if err := atomicfile.SyncDir(r.Dir); err != nil {
 		return fmt.Errorf("save the new key: %w", err)
 	}
 	return r.openKeys()
@@ -62,7 +66,10 @@ func (r *Rotation) openKeys() error {
 	key, keyErr := os.ReadFile(r.Path(keyFile))
 	ca, caErr := os.ReadFile(r.Path(secretCAFile))
 	authority, err := join.Open(join.Config{KeyFile: r.Path(keyFile)})
-	if err := cmp.Or(keyErr, caErr, err, json.Unmarshal(ca, &r.ca)); err != nil {
+	if err := cmp.Or(keyErr, caErr, err); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(ca, &r.ca); err != nil {
 		return err
 	}
 	r.key, r.agentCA = strings.TrimSpace(string(key)), authority.CAs()[0]

@@ -43,6 +43,8 @@ type Rotation struct {
 
 	d     *rollout.Driver
 	state state
+	// currentCA is the cluster's CA at the time of the plan.
+	currentCA *x509.Certificate
 	// machines are those that take part, and masters those of them that have a master.
 	machines, masters []*rollout.Machine
 }
@@ -114,6 +116,14 @@ func (r *Rotation) plan(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	r.machines = slices.DeleteFunc(r.machines, func(m *rollout.Machine) bool {
+		return slices.ContainsFunc(absent, func(h members.Holder) bool { return h.ID == m.Daemon(fleet.AgentKind).AgentID })
+	})
+	_, chain, err := r.ask(ctx, r.masters[0])
+	if err != nil {
+		return err
+	}
+	r.currentCA = chain[len(chain)-1]
 	lines, err := r.holders().Plan(ctx)
 	if err != nil {
 		return err
@@ -123,6 +133,9 @@ func (r *Rotation) plan(ctx context.Context, out io.Writer) error {
 	if r.state.Compromised {
 		fmt.Fprintln(out, "Nothing that the old keys sign stays trusted, so everybody has to log in again, with the new fingerprint.")
 	}
+	if r.state.Compromised || r.currentCA.MaxPathLenZero { // TLS follows no link from such a CA
+		fmt.Fprintln(out, "From phase 2 on, frameworks and other programs with a copy of the old CA can't connect until they get the new one.")
+	}
 	for _, line := range append(lines, r.explain(absent)...) {
 		fmt.Fprintln(out, cli.Escape(line))
 	}
@@ -131,12 +144,12 @@ func (r *Rotation) plan(ctx context.Context, out io.Writer) error {
 
 // begin stores the rotation, once its keys are safe on this machine.
 func (r *Rotation) begin(ctx context.Context) error {
-	cluster, chain, err := r.ask(ctx, r.masters[0])
+	cluster, _, err := r.ask(ctx, r.masters[0])
 	if err != nil {
 		return err
 	}
 	if r.key == "" {
-		if err := r.createKeys(chain[len(chain)-1]); err != nil {
+		if err := r.createKeys(); err != nil {
 			return err
 		}
 	}
@@ -169,7 +182,9 @@ func (r *Rotation) agents(ctx context.Context) (present, absent []members.Holder
 		takesPart[m.Daemon(fleet.AgentKind).AgentID] = true
 	}
 	for _, h := range all {
-		if takesPart[h.ID] {
+		// No machine can join during a rotation. So one that wasn't known at its beginning has a forged certificate, or was off.
+		isLate := r.state.Pending && !slices.Contains(r.state.Agents, h.Certificate)
+		if takesPart[h.ID] && !isLate {
 			present = append(present, h)
 		} else {
 			absent = append(absent, h)
@@ -190,7 +205,7 @@ func (r *Rotation) explain(absent []members.Holder) []string {
 	if len(absent) == 0 {
 		return nil
 	}
-	outlook := "Within 90 days, they get new certificates by themselves when their agents start."
+	outlook := "Within 90 days, they get new certificates by themselves, once they reach a master."
 	if r.state.Compromised {
 		outlook = "To bring one back, run `mezzo cluster leave HOST` here and `mezzo cluster leave --force` there, and join again."
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rollout"
@@ -108,6 +109,9 @@ func (r *Rotation) finish(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	if err := r.saveCAs(); err != nil {
+		return Result{}, fmt.Errorf("save the CA: %w", err)
+	}
 	r.state.Pending, r.state.Agents = false, namesOf(absent)
 	if r.state.Compromised || len(absent) == 0 {
 		r.state.Rotation = join.Rotation{}
@@ -115,10 +119,12 @@ func (r *Rotation) finish(ctx context.Context) (Result, error) {
 	if err := r.store(ctx, "finish"); err != nil {
 		return Result{}, err
 	}
-	_, _, err = r.backUp(ctx) // a cluster from the earlier backup would first have to finish this rotation
-	if err := errors.Join(err, r.saveCAs(), os.Remove(r.Path(secretCAFile))); err != nil {
-		notes = append(notes, fmt.Sprintf("The folder is from before the end of the rotation, so make another backup (%v).", err))
+	_ = os.Remove(r.Path(secretCAFile)) // it has no secret that the key and the backup beside it lack
+	// A cluster from the earlier backup would first have to finish this rotation.
+	if _, _, err := r.backUp(ctx); err != nil {
+		notes = append(notes, fmt.Sprintf("The backup is from before the end of the rotation, so make another one (%v).", err))
 	}
+	notes = append(notes, fmt.Sprintf("Older backups need the old key. The masters keep it in %s%s.", keyFile+oldKeysMark, r.state.ID))
 	return Result{clusterca.Fingerprint(r.clusterCA), r.Path(""), hostsOf(absent), append(r.explain(absent), notes...)}, nil
 }
 
@@ -149,19 +155,8 @@ func (r *Rotation) sendKeys(ctx context.Context, m *rollout.Machine, p phase) er
 	return r.d.Call(ctx, m, "rotate/keys", change, nil)
 }
 
-// renewAgents renews the certificates on the machines that are on.
+// renewAgents renews the certificates on the plan's machines. It waits for those that are still looking for the new leader.
 func (r *Rotation) renewAgents(ctx context.Context) error {
-	machines, _, _, err := r.d.Machines(ctx)
-	if err != nil {
-		return err
-	}
-	isLate := func(m *rollout.Machine) bool {
-		return !slices.ContainsFunc(r.machines, func(planned *rollout.Machine) bool { return planned.ID == m.ID })
-	}
-	if r.state.Compromised { // a machine that wasn't in the plan may have a forged certificate
-		machines = slices.DeleteFunc(machines, isLate)
-	}
-	r.machines = machines
 	r.d.Say("Renewing the agents' certificates.")
 	return rollout.OnEach(r.machines, func(m *rollout.Machine) error {
 		var der []byte
@@ -199,6 +194,9 @@ func (r *Rotation) ask(ctx context.Context, m *rollout.Machine) (cluster join.Cl
 	body, err := leader.Read(resp)
 	if err == nil {
 		err = json.Unmarshal(body, &cluster)
+	}
+	if len(cluster.Masters) > len(r.masters) { // a master without the new key would be cut off
+		err = fmt.Errorf("the cluster has a master that isn't in the plan: it has %s", strings.Join(cluster.Masters, ", "))
 	}
 	return cluster, resp.TLS.PeerCertificates, err
 }

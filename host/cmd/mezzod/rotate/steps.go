@@ -33,6 +33,9 @@ type keyChange struct {
 	CA        []byte `json:"ca"`
 }
 
+// oldKeysMark and a rotation's ID follow the key file's name in the name of the file with the keys that the rotation has dropped.
+const oldKeysMark = ".before-"
+
 const sealPurpose = "mezzo cluster key v1"
 
 // seal encrypts the cluster key for the master that has a certificate. Any agent could claim to be on that master's machine.
@@ -90,7 +93,7 @@ func changeKeys(_ context.Context, m *machine.Machine, c keyChange) (any, error)
 	case c.Phase == using:
 		next = append(next, old...)
 	default: // earlier backups need the old keys, so they go into a file that no daemon reads
-		if err := saveKeys(m.KeyFile()+".before-"+filepath.Base(c.ID), old); err != nil {
+		if err := saveKeys(m.KeyFile()+oldKeysMark+filepath.Base(c.ID), old); err != nil {
 			return nil, err
 		}
 	}

@@ -26,6 +26,8 @@ const (
 	// renewal is the longest time between renewals. It's short so that a certificate is always fresh, which lets an agent be
 	// offline for nearly the certificate's whole lifetime. It also means that agents move to a new join key within a day.
 	renewal = 24 * time.Hour
+	// refusalCheck is the time between two calls of Agent.Refused.
+	refusalCheck = 20 * time.Second
 )
 
 // Agent gets and renews an agent's certificate.
@@ -40,6 +42,9 @@ type Agent struct {
 	// Enrolled is set if the agent got its first certificate from `mezzo cluster join`. Such an agent has no token.
 	Enrolled bool
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
+	// Refused is optional. It reports whether a certificate has kept the agent from connecting since the last call. Start then
+	// renews early, which brings back an agent that was cut off during a rotation.
+	Refused func() bool
 }
 
 // temporaryError is a failure that is worth retrying.
@@ -120,16 +125,28 @@ func (a *Agent) Start(ctx context.Context, log *slog.Logger) error {
 }
 
 func (a *Agent) keepRenewing(ctx context.Context, wait time.Duration, log *slog.Logger) {
-	pause := backoff.Backoff{First: time.Second, Last: 5 * time.Minute}
-	for backoff.Sleep(ctx, jitter(wait)) == nil {
-		if cert, err := a.Obtain(ctx); err == nil {
-			log.Info("certificate renewed", "certificate", cert.Subject.CommonName, "expires", cert.NotAfter)
-			wait = untilRenewal(cert)
-			pause.Reset()
-		} else if wait = pause.Next(); ctx.Err() == nil {
+	for a.awaitRenewal(ctx, jitter(wait)) == nil {
+		cert, err := a.Obtain(ctx)
+		for pause := (backoff.Backoff{First: time.Second, Last: 5 * time.Minute}); err != nil; cert, err = a.Obtain(ctx) {
+			if ctx.Err() != nil {
+				return
+			}
 			log.Warn("certificate renewal failed; trying again", "error", err)
+			_ = backoff.Sleep(ctx, jitter(pause.Next())) // if ctx ends, so does the next try
+		}
+		log.Info("certificate renewed", "certificate", cert.Subject.CommonName, "expires", cert.NotAfter)
+		wait = untilRenewal(cert)
+	}
+}
+
+// awaitRenewal sleeps, but less long if the agent is refused.
+func (a *Agent) awaitRenewal(ctx context.Context, wait time.Duration) error {
+	for ; a.Refused != nil && wait > refusalCheck; wait -= refusalCheck {
+		if err := backoff.Sleep(ctx, refusalCheck); err != nil || a.Refused() {
+			return err
 		}
 	}
+	return backoff.Sleep(ctx, wait)
 }
 
 func untilRenewal(cert *x509.Certificate) time.Duration {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
@@ -47,5 +48,17 @@ func TestOnlyKnownAgentsGetThroughARotation(t *testing.T) {
 	refused(t, joining, "its key was removed")
 	if cert := must(off.Obtain(t.Context())); !isEnrolled(cert) || !signedBy(cert, m.Load().CAs()) {
 		t.Errorf("got a certificate for %s from %s", cert.Subject, cert.Issuer)
+	}
+}
+
+func TestRefusedAgentRenewsEarly(t *testing.T) {
+	t.Parallel()
+	for refused, want := range map[bool]time.Duration{false: renewal, true: refusalCheck} {
+		synctest.Test(t, func(t *testing.T) {
+			a, began := &Agent{Refused: func() bool { return refused }}, time.Now()
+			if err := a.awaitRenewal(t.Context(), renewal); err != nil || time.Since(began) != want {
+				t.Errorf("with refused = %t, it has waited for %s, want %s (%v)", refused, time.Since(began), want, err)
+			}
+		})
 	}
 }

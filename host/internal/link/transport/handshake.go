@@ -43,10 +43,17 @@ func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address strin
 		return nil, err
 	}
 	greeting, err := awaitGreeting(ctx, conn, address)
-	if text := fmt.Sprint(err); strings.HasSuffix(text, "tls: bad certificate") || strings.HasSuffix(text, "tls: certificate required") {
+	if IsRefusal(err) {
 		err = fmt.Errorf("%w (%s)", err, whyRefused(conf))
 	}
 	return greeting, err
+}
+
+// IsRefusal reports whether a connection has failed because of a certificate, the agent's or the master's. TLS alerts have no exported type.
+func IsRefusal(err error) bool {
+	text := fmt.Sprint(err)
+	return strings.Contains(text, "tls: bad certificate") || strings.Contains(text, "tls: certificate required") ||
+		errors.As(err, new(*tls.CertificateVerificationError))
 }
 
 // whyRefused says what is wrong with this agent's certificate. The master's alert doesn't give a reason.

@@ -8,6 +8,7 @@ token=$(admin cluster token 2>/dev/null)
 admin cluster backup old.backup
 on 1 cat $dir/cluster.key >old.key
 power_off 3
+restart master 1 # so that it notices at once
 eventually 'same "$(connected)" "m1 m2"'
 
 step no machine joins halfway
@@ -23,8 +24,14 @@ has_keys second/* 1 2
 refused 'revoked|isn.t the one in the token' on 4 mezzo cluster join "$token" --dir $dir --foreground
 lacks ' valid ' admin cluster token list
 
-step a machine and a login sleep through one more
+step a machine and a login sleep through one more, and another machine is cut off
+ip link set to2 down
+restart master 1 # so that it notices at once
+eventually 'same "$(connected)" m1'
 laptop 9 cluster rotate --yes --save third
+ip link set to2 up
+eventually 'same "$(connected)" "m1 m2"'
+on 2 cmp $dir/agent/joined-ca.pem third/*/ca.pem
 laptop 7 master list
 laptop 7 login list -o wide | grep "$(fingerprint third/*/ca.pem)"
 power_on 3
@@ -34,7 +41,7 @@ on 3 cmp $dir/agent/joined-ca.pem third/*/ca.pem
 signal 3 TERM
 serve 3 join "$(admin cluster token 2>/dev/null)" >/dev/null # this compares the fingerprints
 serve 4 join "$(admin cluster token 2>/dev/null)" >/dev/null
-has_keys third/* 1 2 4
+has_keys third/* 1 4
 
 step each backup restores with the key of its time
 on 1 cmp $dir/cluster.key.before-"$(basename third/* | cut -d- -f3-)" second/*/cluster.key

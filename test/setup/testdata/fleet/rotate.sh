@@ -15,7 +15,7 @@ interrupt 9 'Phase 2' --save keys
 laptop 9 cluster rotate --yes --save keys 2>&1 | tee rotated
 grep continues rotated
 lacks 'Phase 1' cat rotated
-same "$(ls keys/* | xargs)" 'ca.pem cluster.backup cluster.key'
+same "$(cd keys/* && echo *)" 'ca.pem cluster.backup cluster.key'
 has_keys keys/* 1 2 3 4 5
 refused differ cmp old.key keys/*/cluster.key
 
