@@ -5,7 +5,7 @@ laptop() { on $1 mezzo "${@:2}"; }
 log_in() { laptop $1 login 10.7.0.1:5050 --fingerprint "${2:-$(fingerprint ca.pem)}" --principal admin --secret-file admin >/dev/null; }
 fingerprint() { echo "sha256:$(openssl x509 -in $1 -outform der | sha256sum | cut -d' ' -f1)"; }
 
-# interrupt N TEXT ARGUMENTS rotates on a laptop, and kills the command once it has printed the text.
+# interrupt N PATTERN ARGUMENTS rotates on a laptop, and kills the command once its output matches.
 interrupt() {
 	: >rotating
 	on $1 sh -c 'echo $$ >/run/rotate.pid; exec "$@"' sh mezzo cluster rotate --yes "${@:3}" >rotating 2>&1 &
@@ -14,7 +14,7 @@ interrupt() {
 	wait $! || true
 	cat rotating
 }
-await_line() { until grep -q "$1" rotating; do kill -0 $2 || { cat rotating; return 1; }; sleep 0.05; done; }
+await_line() { until grep -qzP "$1" rotating; do kill -0 $2 || { cat rotating; return 1; }; sleep 0.05; done; }
 
 # has_keys FOLDER N... checks that machines have the keys in a rotation's folder, and no others.
 has_keys() {

@@ -11,7 +11,7 @@ laptop 9 cluster rotate --dry-run --save keys
 on 1 cmp $dir/cluster.key old.key
 
 step the command is killed while the masters use different keys, and continues
-interrupt 9 'Phase 2' --save keys
+interrupt 9 'Phase 2.*\nChanging.*\nChanging' --save keys
 laptop 9 cluster rotate --yes --save keys 2>&1 | tee rotated
 grep continues rotated
 lacks 'Phase 1' cat rotated
