@@ -18,6 +18,7 @@ leave their Raft groups, unless the rest would have no majority, or it's the las
 Without NAME, this machine leaves. That needs root, but no login. Its configuration, data and volumes move into folders named old-DATE,
 and it can join again at once. If it joins the same cluster, its local volumes come back. With --force, the cluster isn't asked: use that
 if the cluster is gone, or to end it on its last master.
+A master erases its keys, once a remaining master has confirmed that it has them.
 
 With NAME, an administrator removes another machine, such as a dead one. NAME is its host name, its address, or the ID of its agent. If
 that machine comes back, run 'mezzo cluster leave --yes' on it, too.`

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -99,7 +101,7 @@ func (m *Machine) planLeave(ctx context.Context, r *record, force bool) (string,
 	}
 	lines = append(lines, "Its tasks end at once. To move services without a gap, first run `mezzo agent drain "+r.Hostname+"`.")
 	lines = append(lines, m.explainVolumes()...)
-	return strings.Join(append(lines, "Nothing is deleted: its configuration, data and volumes move into folders named "+asideMark+"DATE."), "\n"), nil
+	return strings.Join(append(lines, "Its configuration, data and volumes move into folders named "+asideMark+"DATE."), "\n"), nil
 }
 
 // majorityAdvice returns a warning that a forced reset may cost the other masters their majority, or "" if that doesn't apply.
@@ -160,6 +162,7 @@ func (m *Machine) withdraw(ctx context.Context, r *record, force bool) error {
 		if err := m.deregister(ctx, r); err != nil {
 			return err
 		}
+		r.KeysElsewhere = r.Kind == MasterKind && m.othersHaveKeys(ctx, r)
 	}
 	return m.advance(r, left)
 }
@@ -215,11 +218,15 @@ func (m *Machine) clear(ctx context.Context, r *record) (Departure, error) {
 	} else if err := network.Remove(ctx, m.programs, m.dataDir(agent)); err != nil {
 		m.say("The network's interfaces and firewall rules stay until the machine restarts: %v.", err)
 	}
+	if err := m.eraseKeys(r); err != nil {
+		return Departure{}, fmt.Errorf("erase the cluster's keys: %w", err)
+	}
 	if err := m.linkVolumeFolder(); err != nil {
 		return Departure{}, err
 	}
 	volumes := volumeNames(volumeFolder(m.dataDir(agent)))
-	paths := append(m.dataDirs(), m.keyFile(), m.secretFile(), m.backupDir())
+	formerKeys, _ := filepath.Glob(m.keyFile() + ".before-*") // they stay in place if the folder's name isn't a valid pattern
+	paths := append(slices.Concat(m.dataDirs(), formerKeys), m.keyFile(), m.secretFile(), m.backupDir())
 	for _, d := range r.Kind.daemons() {
 		paths = append(paths, m.configFile(d), config.LockPath(m.configFile(d)), m.configFile(d)+clusterfile.LongSuffix)
 	}

@@ -102,6 +102,8 @@ type record struct {
 	Traits *clusterfile.Traits `json:"traits,omitempty"`
 	// Restored is the time of the backup that init restored the cluster from, if any.
 	Restored time.Time `json:"restored,omitzero"`
+	// KeysElsewhere is set for a master's machine that has left, if a remaining master has shown that it has the keys.
+	KeysElsewhere bool `json:"keys_elsewhere,omitempty"`
 }
 
 func (r *record) at(p port) string { return net.JoinHostPort(r.Address, strconv.Itoa(r.Port+int(p))) }

@@ -213,7 +213,7 @@ func planMasterRemoval(ctx context.Context, c *client.Client, raft string) ([]st
 	}
 	return []string{
 		plan.Explanation, "Its job scheduler leaves, too. The others have all jobs.",
-		"Its disk still has the cluster's key, which controls the cluster. Erase that before the machine goes to others.",
+		"Its keys control the cluster. Only `mezzo cluster leave` on the machine itself erases them; otherwise, run `mezzo cluster rotate`.",
 	}, nil
 }
 
