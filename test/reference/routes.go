@@ -207,7 +207,7 @@ var jobRoutes = []route{
 		summary:  "Replace the teams' upload keys, or restart tasks that hold the cluster's keys, and list those tasks. Only admins may",
 		audience: signedIn, response: "group.Holdings",
 		query: []parameter{
-			{name: "upload_keys", goType: "string", doc: "If it's present, all teams get new upload keys. That also ends the tokens of their heads."},
+			{name: "compromised", goType: "string", doc: "If it's present, all teams get new upload keys, and ACME gets new keys."},
 			{name: "restart", goType: "string", doc: "The ID of an instance to replace. It's ignored unless it's that of a holder."},
 		},
 	},

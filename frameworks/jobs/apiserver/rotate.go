@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/access"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
@@ -18,9 +19,13 @@ func (s *Server) rotate(w http.ResponseWriter, r *http.Request) error {
 	}
 	permit, _ := r.Context().Value(permitKey{}).(access.Permit)
 	permit.Record(r.Context())
+	compromise := ""
+	if r.URL.Query().Has("compromised") {
+		compromise = time.Now().UTC().Format(time.RFC3339)
+	}
 	all := group.Holdings{Holders: map[string]group.Holder{}, Secrets: map[string][]string{}}
 	for _, t := range s.Roster().Teams {
-		if err := t.Rotate(r.Context(), r.URL.Query().Has("upload_keys"), r.URL.Query().Get("restart")); err != nil {
+		if err := t.Rotate(r.Context(), r.URL.Query().Get("restart"), compromise); err != nil {
 			return fmt.Errorf("team %s: %w", t.Name, err)
 		}
 		maps.Copy(all.Holders, t.Holders())

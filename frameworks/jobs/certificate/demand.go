@@ -29,6 +29,8 @@ type Demand struct {
 	ACME *job.ACME
 	// Doors has the HTTP addresses of the ready front doors.
 	Doors []string
+	// Compromise is the latest job.CompromiseNote. The ACME account and the certificates from before it are replaced.
+	Compromise string
 }
 
 // DemandOf computes the Demand from the teams' states. If several front doors have ACME settings, the first by team and job name wins.
@@ -41,6 +43,7 @@ func DemandOf(states map[string]*job.State) (d Demand) {
 		}
 	}
 	for _, team := range slices.Sorted(maps.Keys(states)) {
+		d.Compromise = max(d.Compromise, states[team].Notes[job.CompromiseNote])
 		for _, j := range states[team].Jobs() {
 			if door := j.Spec().Task.FrontDoor; door != nil && !j.Stopped {
 				d.ACME = cmp.Or(d.ACME, door.ACME)

@@ -30,6 +30,8 @@ type issuer struct {
 	settings job.ACME
 	key      crypto.Signer
 	web      *http.Client
+	// compromise is the Demand.Compromise that key is for.
+	compromise string
 
 	// signingIn serializes registration, so that concurrent first orders don't each create an account.
 	signingIn sync.Mutex
@@ -37,13 +39,13 @@ type issuer struct {
 	contactSent bool
 }
 
-func newIssuer(settings job.ACME, key crypto.Signer) *issuer {
+func newIssuer(settings job.ACME, key crypto.Signer, compromise string) *issuer {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
 	if settings.CA != "" {
 		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
 		transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(settings.CA)) // the CA was validated along with the job
 	}
-	return &issuer{settings: settings, key: key, web: &http.Client{Transport: transport, Timeout: requestTimeout}}
+	return &issuer{settings: settings, key: key, compromise: compromise, web: &http.Client{Transport: transport, Timeout: requestTimeout}}
 }
 
 // order gets a certificate with a new key. Call it only once the front doors can answer the ACME account's challenges.
@@ -78,9 +80,32 @@ func (i *issuer) order(ctx context.Context, host string) (bundle, error) {
 	return issued.bundle, issued.check(host, time.Now())
 }
 
+// revoke revokes a certificate whose key may be known. It also closes the account that has ordered the certificate, because a server
+// remembers which hosts an account has proved to control.
+func (i *issuer) revoke(ctx context.Context, old bundle, oldAccount []byte) error {
+	pair, pairErr := tls.X509KeyPair([]byte(old.PEM), []byte(old.PEM))
+	account, accountErr := x509.ParseECPrivateKey(oldAccount)
+	if err := errors.Join(pairErr, accountErr); err != nil {
+		return err
+	}
+	client := i.client(account)
+	key, _ := pair.PrivateKey.(crypto.Signer) // all kinds of keys are signers
+	revokeErr := client.RevokeCert(ctx, key, pair.Certificate[0], acme.CRLReasonKeyCompromise)
+	i.signingIn.Lock()
+	defer i.signingIn.Unlock()
+	if err := client.DeactivateReg(ctx); !errors.Is(err, acme.ErrNoAccount) { // another host's order may have closed it
+		return errors.Join(revokeErr, err)
+	}
+	return revokeErr
+}
+
+func (i *issuer) client(account crypto.Signer) *acme.Client {
+	return &acme.Client{Key: account, DirectoryURL: i.settings.Directory, HTTPClient: i.web, UserAgent: "mezzo", RetryBackoff: retryBackoff}
+}
+
 // signIn finds or creates the ACME account for i.key. It's called for every order, in case the server has lost the account.
 func (i *issuer) signIn(ctx context.Context) (*acme.Client, error) {
-	client := &acme.Client{Key: i.key, DirectoryURL: i.settings.Directory, HTTPClient: i.web, UserAgent: "mezzo", RetryBackoff: retryBackoff}
+	client := i.client(i.key)
 	if _, err := client.Discover(ctx); err != nil {
 		return nil, err
 	}

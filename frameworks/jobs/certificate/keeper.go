@@ -64,7 +64,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 			return err
 		}
 		for _, name := range due {
-			ordering.Go(k.orders.start(ctx, name))
+			ordering.Go(k.orders.start(ctx, name, Read(k.State(StoreName))))
 		}
 		select {
 		case <-ctx.Done():

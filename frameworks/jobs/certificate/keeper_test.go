@@ -79,7 +79,7 @@ func (w *world) order(ctx context.Context, d time.Duration) int {
 	var running sync.WaitGroup
 	due := w.after(d)
 	for _, name := range due {
-		running.Go(w.keeper.orders.start(ctx, name))
+		running.Go(w.keeper.orders.start(ctx, name, w.stored()))
 	}
 	running.Wait()
 	w.after(0)

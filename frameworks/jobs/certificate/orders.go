@@ -41,9 +41,9 @@ type orderScheduler struct {
 }
 
 type result struct {
-	bundle    bundle
-	directory string
-	err       error
+	bundle bundle
+	from   *issuer
+	err    error
 }
 
 func newOrderScheduler(log *slog.Logger) *orderScheduler {
@@ -60,12 +60,12 @@ func (o *orderScheduler) configure(d Demand, stored Stored) (map[string][]byte, 
 		o.issuer = nil
 		return changes, nil
 	}
-	if o.issuer == nil || o.issuer.settings != *d.ACME {
-		key, err := accountKey(stored, changes)
+	if o.issuer == nil || o.issuer.settings != *d.ACME || o.issuer.compromise != d.Compromise {
+		key, err := accountKey(stored, accountKeyEntry+d.Compromise, changes)
 		if err != nil {
 			return nil, fmt.Errorf("load the ACME account's key: %w", err)
 		}
-		o.issuer = newIssuer(*d.ACME, key)
+		o.issuer = newIssuer(*d.ACME, key, d.Compromise)
 		o.settings = fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, *d.ACME)))
 	}
 	thumbprint, err := acme.JWKThumbprint(o.issuer.key.Public())
@@ -80,15 +80,15 @@ func (o *orderScheduler) configure(d Demand, stored Stored) (map[string][]byte, 
 }
 
 // accountKey returns the stored ACME account key. If there is none, it generates a key and adds it to changes.
-func accountKey(stored Stored, changes map[string][]byte) (crypto.Signer, error) {
-	if der := stored.entries[accountKeyEntry]; der != nil {
+func accountKey(stored Stored, entry string, changes map[string][]byte) (crypto.Signer, error) {
+	if der := stored.entries[entry]; der != nil {
 		return x509.ParseECPrivateKey(der)
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	changes[accountKeyEntry], err = x509.MarshalECPrivateKey(key)
+	changes[entry], err = x509.MarshalECPrivateKey(key)
 	return key, err
 }
 
@@ -106,7 +106,7 @@ func (o *orderScheduler) review(h *host, c Claim, now time.Time) bool {
 		h.Waiting = "ACME is off; give the route a secret with a certificate, or ask an administrator to turn ACME on"
 		return false
 	}
-	isFresh := h.Directory == o.issuer.settings.Directory && now.Before(h.Issued.renewal())
+	isFresh := h.Directory == o.issuer.settings.Directory && h.Compromise == o.issuer.compromise && now.Before(h.Issued.renewal())
 	if isFresh || h.Attempts.Settings != o.settings {
 		h.Attempts = attempts{}
 	}
@@ -133,17 +133,22 @@ func (o *orderScheduler) takeToken(team string, isRetry bool, now time.Time) boo
 }
 
 // start returns a function that carries out a host's order, to be run in a goroutine.
-func (o *orderScheduler) start(ctx context.Context, name string) func() {
+func (o *orderScheduler) start(ctx context.Context, name string, stored Stored) func() {
 	from, doors, thumbprint := o.issuer, o.doors, o.thumbprint
 	done := make(chan result, 1)
 	o.running[name] = done
 	return func() {
-		r := result{directory: from.settings.Directory, err: awaitDoors(ctx, doors, name, thumbprint)}
+		r := result{from: from, err: awaitDoors(ctx, doors, name, thumbprint)}
 		if r.err == nil {
 			r.bundle, r.err = from.order(ctx, name)
 		}
 		if ctx.Err() == nil { // a canceled order reports no result; the next leader retries it
 			done <- r
+		}
+		if old := stored.host(name); r.err == nil && old.Directory == from.settings.Directory && old.Compromise != from.compromise {
+			if err := from.revoke(ctx, old.Issued, stored.entries[accountKeyEntry+old.Compromise]); err != nil {
+				o.log.Warn("cannot revoke a certificate whose key may be known", "host", name, "error", job.Shorten(err.Error()))
+			}
 		}
 	}
 }
@@ -157,7 +162,7 @@ func (o *orderScheduler) collect(name string, h host, now time.Time) host {
 			o.log.Warn("cannot get a certificate", "host", name, "team", h.Team, "error", job.Shorten(r.err.Error()))
 			return h
 		}
-		h.Issued, h.Directory, h.Attempts = r.bundle, r.directory, attempts{}
+		h.Issued, h.Directory, h.Compromise, h.Attempts = r.bundle, r.from.settings.Directory, r.from.compromise, attempts{}
 		o.log.Info("certificate issued", "host", name, "team", h.Team, "expires", r.bundle.NotAfter)
 	default:
 	}

@@ -2,6 +2,8 @@ package certificate
 
 import (
 	"context"
+	"crypto"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -16,6 +18,7 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+	"golang.org/x/crypto/acme"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
@@ -117,9 +120,49 @@ func TestPebble(t *testing.T) {
 	if w.order(t.Context(), w.stored().host(shop.Host).Issued.renewal().Sub(w.now)) == 0 || w.served(shop.Host) == first {
 		t.Errorf("the certificate wasn't renewed: %+v", w.stored().status(shop, w.now))
 	}
+	w.replaceKnownKeys(shop)
 	w.demand.Claims = nil
 	w.after(0)
 	if w.after(retention); len(w.stored().hostNames()) > 0 {
 		t.Errorf("%v are still stored", w.stored().hostNames())
 	}
+}
+
+// replaceKnownKeys checks that a compromise brings a new account and a new certificate, once, and ends the old ones.
+func (w *world) replaceKnownKeys(c Claim) {
+	w.now = time.Now().UTC() // Pebble's certificates are from the real time
+	old, thumbprint, former := w.served(c.Host), w.stored().thumbprint(), w.keeper.orders.issuer
+	w.apply("other", job.Change{Notes: map[string]string{job.CompromiseNote: w.now.Format(time.RFC3339)}})
+	w.demand.Compromise = DemandOf(w.states).Compromise
+	if w.order(w.Context(), 0) != 1 || w.served(c.Host) == old || w.stored().thumbprint() == thumbprint {
+		w.Fatalf("the keys weren't replaced: %+v", w.stored().status(c, w.now))
+	}
+	if w.failOver(); w.order(w.Context(), time.Hour) != 0 {
+		w.Error("a new leader has ordered the certificate again")
+	}
+	if _, err := former.client(former.key).AuthorizeOrder(w.Context(), acme.DomainIDs(c.Host)); err == nil {
+		w.Error("the old account can still order certificates")
+	}
+	// The server refuses to revoke a certificate twice, but the client hides that.
+	var answers statuses
+	client, pair := former.client(former.key), must(tls.X509KeyPair([]byte(old), []byte(old)))
+	answers.next, client.HTTPClient = former.web.Transport, &http.Client{Transport: &answers}
+	err := client.RevokeCert(w.Context(), pair.PrivateKey.(crypto.Signer), pair.Certificate[0], acme.CRLReasonUnspecified)
+	if err != nil || answers.last == http.StatusOK {
+		w.Errorf("the old certificate wasn't revoked: status %d, error %v", answers.last, err)
+	}
+}
+
+// statuses remembers the status of the last response.
+type statuses struct {
+	next http.RoundTripper
+	last int
+}
+
+func (s *statuses) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := s.next.RoundTrip(r)
+	if err == nil {
+		s.last = response.StatusCode
+	}
+	return response, err
 }

@@ -21,6 +21,7 @@ const StoreName = "/certificates"
 
 // The names of the secrets in the StoreName state.
 const (
+	// accountKeyEntry is followed by the Demand.Compromise after which the account was created.
 	accountKeyEntry = "account-key"
 	// thumbprintEntry exists only while ACME is on.
 	thumbprintEntry = "thumbprint"
@@ -38,9 +39,10 @@ type host struct {
 	// Own is the last good certificate from a secret, and OwnProblem says what is wrong with the secret now.
 	Own        bundle `json:"own,omitzero"`
 	OwnProblem string `json:"own_problem,omitempty"`
-	// Issued is the latest certificate from ACME. Directory is the server that issued it.
-	Issued    bundle `json:"issued,omitzero"`
-	Directory string `json:"directory,omitempty"`
+	// Issued is the latest certificate from ACME. Directory is the server that issued it, and Compromise says to which account.
+	Issued     bundle `json:"issued,omitzero"`
+	Directory  string `json:"directory,omitempty"`
+	Compromise string `json:"compromise,omitempty"`
 	// Attempts counts the attempts since the last success.
 	Attempts attempts `json:"attempts,omitzero"`
 	// Waiting says why a certificate that is due isn't being ordered.

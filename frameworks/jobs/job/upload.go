@@ -111,6 +111,9 @@ func (t *Task) SyncedUploads() (digests []string) {
 // UploadKeyNote is the entry in State.Notes that stores the team's UploadKey.
 const UploadKeyNote = "upload-key"
 
+// CompromiseNote is the entry in State.Notes that has the time of the last `mezzo cluster rotate --compromised`, in RFC 3339 and UTC.
+const CompromiseNote = "compromise"
+
 // UploadKey returns the key that signs the team's upload tokens and HeadTokens, or "" if there's none yet. It never leaves the schedulers.
 func (s *State) UploadKey() string { return s.Notes[UploadKeyNote] }
 

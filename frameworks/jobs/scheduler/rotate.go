@@ -35,12 +35,12 @@ func (t *Team) Holders() map[string]group.Holder {
 
 func (t *Team) holdsKeys(s *job.Spec) bool { return s.IsHead() || t.readsMetrics(s) }
 
-// Rotate can replace the team's upload key, which also signs the heads' tokens, and restart an instance, if that is a holder's.
-// Stored jobs have no tokens: they get them at each launch.
-func (t *Team) Rotate(ctx context.Context, uploadKey bool, instance string) error {
+// Rotate restarts an instance, if that is a holder's. Given a job.CompromiseNote, it stores that, and replaces the team's upload key,
+// which also signs the heads' tokens. Stored jobs have no tokens: they get them at each launch.
+func (t *Team) Rotate(ctx context.Context, instance, compromise string) error {
 	var s job.Submission
-	if uploadKey {
-		s.Notes = map[string]string{job.UploadKeyNote: rand.Text()}
+	if compromise != "" {
+		s.Notes = map[string]string{job.UploadKeyNote: rand.Text(), job.CompromiseNote: compromise}
 	}
 	for _, h := range t.Holders() {
 		if slices.Contains(h.Instances, instance) {

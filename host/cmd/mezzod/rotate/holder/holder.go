@@ -80,10 +80,13 @@ func (r Rotation) Finish(ctx context.Context) (notes []string, _ error) {
 	}
 	query := ""
 	if r.Compromised {
-		query = "upload_keys"
+		query = "compromised"
 		// Replace the secrets again, because whoever had the old key could undo what Begin did.
-		if err := errors.Join(r.replaceAdminSecrets(ctx), r.renewIdentityTokens(ctx)); err != nil {
-			return nil, err
+		if err := r.replaceAdminSecrets(ctx); err != nil {
+			return nil, fmt.Errorf("replace the administrators' secrets: %w", err)
+		}
+		if err := r.renewIdentityTokens(ctx); err != nil {
+			return nil, fmt.Errorf("renew the tasks' identity tokens: %w", err)
 		}
 	}
 	all, err := r.askSchedulers(ctx, query, nil)
@@ -153,9 +156,11 @@ func (r Rotation) askSchedulers(ctx context.Context, query string, isReady func(
 			return err
 		}
 		at, err := c.AgentAt(api)
-		if all = (group.Holdings{}); err == nil {
-			err = c.PostJSON(ctx, at, "/v1/rotate?"+query, &all)
+		if err != nil {
+			return err
 		}
+		all = group.Holdings{} // decoding would keep the maps' earlier entries
+		err = c.PostJSON(ctx, at, "/v1/rotate?"+query, &all)
 		if err == nil && isReady != nil && !isReady(all) {
 			return errors.New("the new instance isn't ready; see `mezzo job status`")
 		}
@@ -181,5 +186,6 @@ func (r Rotation) notes(ctx context.Context, secrets map[string][]string) ([]str
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
 		notes = append(notes, fmt.Sprintf("  team %s: %q", name, secrets[name]))
 	}
-	return append(notes, "If the front door has certificates from ACME, their keys are known, too; see docs/reference/rotation.md."), err
+	return append(notes, "Any certificates from ACME are being replaced and revoked. `mezzo job status JOB` shows if an order fails.",
+		"What else to check is in docs/reference/rotation.md."), err
 }
