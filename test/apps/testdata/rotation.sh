@@ -20,6 +20,9 @@ in_task() { as shop-dev exec "$(instances $1 | head -n 1)" -- sh -c "$2"; }
 identity_keys() { curl -fsS -m 20 --cacert ca.pem https://10.7.0.1:5050/.well-known/jwks.json | jq -er '.keys[].kid'; }
 key_of_task() { in_task web 'cat identity/vault.jwt' | cut -d. -f1 | tr _- /+ | jq -erR '@base64d | fromjson | .kid'; }
 head_token() { in_task head 'cat $MEZZO_TOKEN_FILE'; }
+store_key() { on 1 cat $dir/jobs/store/key-id; }
+# encrypted_with ID prints the scheduler's files that have data which is encrypted with a key.
+encrypted_with() { on 1 grep -rlaF $1 $dir/jobs/store $dir/jobs/uploads || [ $? = 1 ]; }
 monitoring_works() {
 	as admin forward --until-input-ends --team mezzo-monitoring monitoring $1:9090 < <(sleep 1000) >/dev/null 2>&1 &
 	# Only a scrape of the last seconds counts.
@@ -73,6 +76,9 @@ rotate() {
 	instances head >old-heads
 	identity_keys >old-keys
 	old_token=$(head_token)
+	old_id=$(store_key)
+	encrypted_with $old_id | grep /uploads/
+	encrypted_with $old_id | grep '/store/.*\.db'
 	on 1 cat $dir/master/registry/recovery-token >old-recovery
 	same "$(status 5050/documents/mezzo/logins -H "Authorization: Bearer $(cat old-recovery)")" 200
 	same "$(status 5055/v1/dispatches/worker -H "Authorization: Bearer $old_token")" 200
@@ -85,6 +91,7 @@ rotate() {
 	trusts_only_the_ca laptop
 	saved laptop agent list
 	on 1 cmp $dir/cluster.key "$1"/*/cluster.key
+	lacks . encrypted_with $old_id
 
 	same "$(status 5050/state -b cookies -H "X-Requested-With: mezzo")" 401
 	same "$(status 5055/v1/jobs -b cookies -H "X-Requested-With: mezzo")" 401
