@@ -14,16 +14,17 @@ import (
 
 // othersHaveKeys reports whether another master leads, and accepts each key that this machine has.
 func (m *Machine) othersHaveKeys(ctx context.Context, r *record) bool {
-	keys, err := listener.ReadSharedKeys(m.keyFile())
-	return err == nil && !slices.ContainsFunc(keys, func(key string) (unconfirmed bool) {
+	isAccepted := func(key string) bool {
 		c, err := m.newClient(r, team.Scheduler, team.Secret([]byte(key), team.Scheduler))
 		if err != nil {
-			return true
+			return false
 		}
 		defer c.Close()
 		_, err = replica.Client{Masters: c.Client}.Get(ctx, replica.Schedulers) // only the leader answers this
-		return err != nil || c.Last().Host == r.at(masterPort)
-	})
+		return err == nil && c.Last().Host != r.at(masterPort)
+	}
+	keys, err := listener.ReadSharedKeys(m.keyFile())
+	return err == nil && len(slices.DeleteFunc(keys, isAccepted)) == 0
 }
 
 // eraseKeys deletes the key of a master's machine that has left, and the data that has keys or secrets. The audit logs stay.
@@ -34,8 +35,8 @@ func (m *Machine) eraseKeys(r *record) error {
 		}
 		return nil
 	}
-	m.say("Erasing the cluster's keys. What may have no other copy stays: admin-secret, keys from before a rotation, earlier old-DATE folders.")
-	err := os.RemoveAll(m.keyFile())
+	m.say("Erasing the cluster's keys and admin-secret. Saved logins, earlier old-DATE folders and any keys for older backups stay.")
+	err := errors.Join(os.RemoveAll(m.keyFile()), os.RemoveAll(m.secretFile()))
 	for _, dir := range []string{
 		m.tlsDir(), m.backupDir(), filepath.Join(m.dataDir(scheduler), "store"),
 		filepath.Join(m.dataDir(master), "registry"), filepath.Join(m.dataDir(master), "documents"),
