@@ -52,6 +52,11 @@ func TestUpgradeContinues(t *testing.T) { //nolint:paralleltest // it starts man
 	runUpgrade(t, t.TempDir(), "", "continuing.sh")
 }
 
+// If the leader's power fails before its upgrade, the other agents wait until it's back.
+func TestUpgradeWaitsForLeader(t *testing.T) { //nolint:paralleltest // it starts many daemons
+	runUpgrade(t, t.TempDir(), "", "leader-off.sh")
+}
+
 // A machine goes back from a bad build, and by itself if the command dies.
 func TestUpgradeGoesBack(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	runUpgrade(t, t.TempDir(), "", "going-back.sh")

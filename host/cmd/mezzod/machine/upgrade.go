@@ -1,7 +1,6 @@
 package machine
 
 import (
-	"cmp"
 	"context"
 	"os"
 )
@@ -23,5 +22,8 @@ func (m *Machine) RelaunchScheduler(ctx context.Context) error {
 	if m.installed() && !s.anyRunning(ctx) {
 		return systemctl(ctx, "restart", scheduler.unit())
 	}
-	return cmp.Or(s.stop(ctx, scheduler), s.start(ctx, scheduler))
+	if err := s.stop(ctx, scheduler); err != nil {
+		return err
+	}
+	return s.start(ctx, scheduler)
 }

@@ -1,8 +1,8 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -36,8 +36,8 @@ type program struct {
 // describe returns the build that this process belongs to.
 func describe(ctx context.Context, m *machine.Machine) (build, error) {
 	b := build{fleet.AgentKind: {version.Mezzo(), []int{durable.FormatVersion, record.FormatVersion, runstore.FormatVersion}}}
-	if m.SchedulerAddress() == "" {
-		return b, nil
+	if kind, err := m.Kind(); kind != machine.MasterKind {
+		return b, err
 	}
 	jobs, err := jobsconfig.Inspect(ctx, filepath.Join(m.ConfigDir(), "jobs.hcl"))
 	b[fleet.MasterKind] = program{version.Mezzo(), []int{registry.FormatVersion}}
@@ -61,27 +61,42 @@ type installation struct{ Programs, Version string }
 
 // check runs in the unpacked package, so it's the new release that loads the configuration, and that stages the lock files.
 func check(ctx context.Context, m *machine.Machine, old installation) (build, error) {
-	b, err := describe(ctx, m)
-	for _, file := range lockedFiles(m) {
-		err = cmp.Or(err, relock(ctx, file, old.Programs, m.Programs()))
+	if err := version.CheckPeer("the machine", old.Version); err != nil {
+		return nil, err
 	}
-	return b, cmp.Or(version.CheckPeer("the machine", old.Version), err)
+	for _, file := range lockedFiles(m) {
+		lock, err := relock(ctx, file, old.Programs, m.Programs())
+		if err != nil {
+			return nil, err
+		}
+		written, err := lock.Write(file + newEnding)
+		if err == nil {
+			err = os.Rename(written, config.LockPath(file)+newEnding)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return describe(ctx, m)
 }
 
 // relock pins the plugins of the package. All others keep their entries, so that no upgrade approves a vendor's program.
-func relock(ctx context.Context, file, installed, unpacked string) error {
-	var old config.Lock
+func relock(ctx context.Context, file, installed, unpacked string) (*config.Lock, error) {
 	s, err := config.LoadUnlocked(file)
-	if err := cmp.Or(err, readJSON(config.LockPath(file), &old)); err != nil {
-		return err
+	if err != nil {
+		return nil, err
 	}
-	specs, specsErr := admin.AllSpecs(s)
+	var old config.Lock
+	specs, err := admin.AllSpecs(s)
+	if err := errors.Join(err, readJSON(config.LockPath(file), &old)); err != nil {
+		return nil, err
+	}
 	s.Plugins = nil // Lock then pins all that are in the package
 	shipped, err := pluginlock.Lock(ctx, s)
-	if err := cmp.Or(specsErr, err); err != nil {
-		return err
+	if err != nil {
+		return nil, err
 	}
-	lock := config.Lock{Plugins: maps.Clone(old.Plugins)}
+	lock := &config.Lock{Plugins: maps.Clone(old.Plugins)}
 	if dir, _ := admin.PluginDir(s); dir == unpacked {
 		maps.Copy(lock.Plugins, shipped.Plugins)
 	}
@@ -90,12 +105,11 @@ func relock(ctx context.Context, file, installed, unpacked string) error {
 		spec.Binary = filepath.Join(unpacked, filepath.Base(spec.Binary))
 		if (dir == unpacked || dir == installed) && exists(spec.Binary) {
 			if lock.Plugins[key], err = pluginlock.Describe(ctx, spec); err != nil {
-				return fmt.Errorf("%s: %w", spec, err)
+				return nil, fmt.Errorf("%s: %w", spec, err)
 			}
 		} else if entry, pinned := old.Plugins[key]; pinned {
 			lock.Plugins[key] = entry
 		}
 	}
-	written, err := lock.Write(file + newEnding)
-	return cmp.Or(err, os.Rename(written, config.LockPath(file)+newEnding))
+	return lock, nil
 }

@@ -21,6 +21,9 @@ import (
 // plan finds the new version, and stages the packages on all machines that don't have it yet.
 func (r *run) plan(ctx context.Context) error {
 	daemons, err := fleet.ReadMachines(ctx, r.Client())
+	if err != nil {
+		return err
+	}
 	lacksSteps := func(d fleet.DaemonStatus) bool {
 		return d.Reported && d.Settings == nil && semver.Compare(d.Version, "v0.4.0-0") < 0
 	}
@@ -28,16 +31,17 @@ func (r *run) plan(ctx context.Context) error {
 		return fmt.Errorf("the %s %s runs %s, which can't receive programs; install the new package on each machine, masters first, "+
 			"and then run `mezzo cluster upgrade`", daemons[i].Kind, daemons[i].Name, daemons[i].Version)
 	}
-	if err == nil {
-		r.machines, r.down, _, err = r.Machines(ctx)
+	if r.machines, r.down, _, err = r.Machines(ctx); err != nil {
+		return err
 	}
 	if !slices.ContainsFunc(r.machines, (*rollout.Machine).Leads) {
-		return cmp.Or(err, errors.New("the cluster wasn't set up by `mezzo cluster init`; see docs/upgrade.md"))
+		return errors.New("the cluster wasn't set up by `mezzo cluster init`; see docs/upgrade.md")
 	}
 	for _, m := range r.machines {
 		r.states[m] = &state{}
 	}
-	if err := cmp.Or(err, onEach(ctx, r.machines, r.settle), r.readSchedulers(ctx)); err != nil {
+	err = rollout.OnEach(r.machines, func(m *rollout.Machine) error { return r.settle(ctx, m) })
+	if err := errors.Join(err, r.readSchedulers(ctx)); err != nil {
 		return err
 	}
 	first := r.machines[0]
@@ -47,16 +51,18 @@ func (r *run) plan(ctx context.Context) error {
 		}
 		r.Version = r.states[first].staged[fleet.AgentKind].Version
 	}
-	return rollout.OnEach(r.machines, func(m *rollout.Machine) (err error) {
+	return rollout.OnEach(r.machines, func(m *rollout.Machine) error {
 		s := r.states[m]
 		s.unfinished = s.Claimed || s.Build.other(r.Version) != ""
 		if s.unfinished && s.staged == nil {
-			err = r.stage(ctx, m)
+			if err := r.stage(ctx, m); err != nil {
+				return err
+			}
 		}
 		if other := s.staged.other(r.Version); other != "" {
 			return fmt.Errorf("the packages must all be of one version, but they have programs of %s and %s", r.Version, other)
 		}
-		return cmp.Or(err, checkNewer(r.running(m, fleet.AgentKind), r.Version))
+		return checkNewer(r.running(m, fleet.AgentKind), r.Version)
 	})
 }
 
@@ -142,9 +148,9 @@ func phases() []phase {
 func (r *run) outdated(p phase) []*rollout.Machine {
 	return slices.DeleteFunc(slices.Clone(r.machines), func(m *rollout.Machine) bool {
 		s := r.states[m]
-		return (s.Scheduler == "") != (p.kinds[0] == fleet.AgentKind) || !slices.ContainsFunc(p.kinds, func(kind string) bool {
-			return s.Build[kind].Version != r.Version || r.running(m, kind) != r.Version
-		})
+		isOld := func(kind string) bool { return s.Build[kind].Version != r.Version || r.running(m, kind) != r.Version }
+		takesPart := (s.Scheduler == "") == (p.kinds[0] == fleet.AgentKind)
+		return !takesPart || s.tried == p.title || !slices.ContainsFunc(p.kinds, isOld)
 	})
 }
 

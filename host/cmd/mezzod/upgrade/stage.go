@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"debug/buildinfo"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -54,14 +55,14 @@ func prepare(ctx context.Context, m *machine.Machine, d delivery) (any, error) {
 		return nil, fmt.Errorf("the machine at %s uses the same programs, so neither could go back alone; give each a folder of its own "+
 			"(if that machine is gone, remove %s)", owner, claimFile(m))
 	}
-	if _, err := tidy(ctx, m, false); err != nil {
+	if _, err := tidy(ctx, m, cleanup{KeepClaim: true}); err != nil {
 		return nil, err
 	}
 	need := 8 * d.Size // for the package, for its unpacked files, and for a copy of those
 	if free, margin := diskguard.Space(m.Programs()); free < need+margin {
 		return nil, fmt.Errorf("the disk of %s has %d MiB free, but the upgrade needs %d MiB", m.Programs(), free>>20, (need+margin)>>20)
 	}
-	return nil, cmp.Or(os.Mkdir(work(m), 0o755), os.Chmod(work(m), 0o755)) // new plugins describe themselves as other users
+	return nil, os.Mkdir(work(m), 0o700)
 }
 
 func receive(_ context.Context, m *machine.Machine, in io.Reader) (any, error) {
@@ -73,17 +74,11 @@ func receive(_ context.Context, m *machine.Machine, in io.Reader) (any, error) {
 
 // stage checks the package, and puts its files beside those that they will replace. It returns the package's build.
 func stage(ctx context.Context, m *machine.Machine, d delivery) (b build, _ error) {
-	file, dir := work(m, packageFile), work(m, unpackedDir)
-	if sum, _, err := checksum(file); sum != d.SHA256 {
+	if sum, _, err := checksum(work(m, packageFile)); sum != d.SHA256 {
 		return nil, cmp.Or(err, fmt.Errorf("the package has arrived with the checksum %s instead of %s", sum, d.SHA256))
 	}
-	unpack := map[string]*exec.Cmd{
-		archive: exec.CommandContext(ctx, "tar", "-xzf", file, "--no-same-owner", "-C", dir),
-		deb:     exec.CommandContext(ctx, "dpkg-deb", "--raw-extract", file, dir),
-		rpm:     exec.CommandContext(ctx, "rpm", "--install", "--root", dir, "--nodeps", "--noscripts", "--ignorearch", file),
-	}
-	if err := cmp.Or(os.RemoveAll(dir), os.Mkdir(dir, 0o755), execute(unpack[d.Ending], nil), os.Chmod(dir, 0o755)); err != nil {
-		return nil, fmt.Errorf("unpack the package, which may be damaged: %w", err)
+	if err := unpack(ctx, m, d.Ending); err != nil {
+		return nil, err
 	}
 	if err := checkPackage(ctx, m); err != nil {
 		return nil, err
@@ -102,7 +97,26 @@ func stage(ctx context.Context, m *machine.Machine, d delivery) (b build, _ erro
 	if err := execute(cmd, &b); err != nil {
 		return nil, err
 	}
-	return b, place(m)
+	if err := place(m); err != nil {
+		return nil, fmt.Errorf("copy the package's programs: %w", err)
+	}
+	return b, syncFolders(m)
+}
+
+func unpack(ctx context.Context, m *machine.Machine, ending string) error {
+	file, dir := work(m, packageFile), work(m, unpackedDir)
+	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+		return err
+	}
+	commands := map[string]*exec.Cmd{
+		archive: exec.CommandContext(ctx, "tar", "-xzf", file, "--no-same-owner", "-C", dir),
+		deb:     exec.CommandContext(ctx, "dpkg-deb", "--raw-extract", file, dir),
+		rpm:     exec.CommandContext(ctx, "rpm", "--install", "--root", dir, "--nodeps", "--noscripts", "--ignorearch", file),
+	}
+	if err := execute(commands[ending], nil); err != nil {
+		return fmt.Errorf("unpack the package, which may be damaged: %w", err)
+	}
+	return errors.Join(os.Chmod(work(m), 0o755), os.Chmod(dir, 0o755)) // new plugins describe themselves as other users
 }
 
 // checkPackage refuses a package for another architecture, even if an emulator would run it, and an older release.
@@ -114,14 +128,19 @@ func checkPackage(ctx context.Context, m *machine.Machine) error {
 	if !slices.Contains(info.Settings, debug.BuildSetting{Key: "GOARCH", Value: runtime.GOARCH}) {
 		return fmt.Errorf("the package is for another architecture than the machine's, which is %s", runtime.GOARCH)
 	}
-	var release program
-	err = execute(exec.CommandContext(ctx, unpacked(m, "bin/mezzo"), "version", "-o", "json"), &release)
-	return cmp.Or(err, checkNewer(version.Mezzo(), release.Version))
+	var shipped program
+	if err := execute(exec.CommandContext(ctx, unpacked(m, "bin/mezzo"), "version", "-o", "json"), &shipped); err != nil {
+		return err
+	}
+	return checkNewer(version.Mezzo(), shipped.Version)
 }
 
 // place copies the programs. With a rename, they would keep the SELinux label of the package's folder.
 func place(m *machine.Machine) error {
 	programs, err := os.ReadDir(unpacked(m, "lib/mezzo"))
+	if err != nil {
+		return err
+	}
 	sources := map[string]string{commandFile(m): "bin/mezzo"}
 	for _, p := range programs {
 		if p.Type().IsRegular() {
@@ -129,9 +148,12 @@ func place(m *machine.Machine) error {
 		}
 	}
 	for file, source := range sources {
-		data, readErr := os.ReadFile(unpacked(m, source))
-		if err := cmp.Or(err, readErr, atomicfile.Write(file+newEnding, data, 0o755)); err != nil {
-			return fmt.Errorf("copy the package's programs: %w", err)
+		data, err := os.ReadFile(unpacked(m, source))
+		if err != nil {
+			return err
+		}
+		if err := atomicfile.Write(file+newEnding, data, 0o755); err != nil {
+			return err
 		}
 	}
 	return os.RemoveAll(work(m, unpackedDir))

@@ -57,16 +57,18 @@ func readStatus(ctx context.Context, m *machine.Machine, _ any) (status, error) 
 	return status{runtime.GOARCH, installedFrom(ctx, m), m.SchedulerAddress(), b, exists(claimFile(m)), trying}, err
 }
 
-// tidy removes the package and its files. With release, it also notes that the machine needs no further steps.
-func tidy(_ context.Context, m *machine.Machine, release bool) (any, error) {
+// cleanup is the input of the step "tidy". A machine keeps its claim while it needs further steps.
+type cleanup struct{ KeepClaim bool }
+
+// tidy removes the package and its files.
+func tidy(_ context.Context, m *machine.Machine, c cleanup) (any, error) {
 	if inTrial(m) {
 		return nil, errors.New("the machine is still in its trial")
 	}
-	err := cmp.Or(removeAll(m, newEnding), removeAll(m, oldEnding), os.RemoveAll(work(m)))
-	if release && err == nil {
-		err = os.RemoveAll(claimFile(m))
+	if err := errors.Join(removeAll(m, newEnding), removeAll(m, oldEnding), os.RemoveAll(work(m))); err != nil || c.KeepClaim {
+		return nil, err
 	}
-	return nil, err
+	return nil, os.RemoveAll(claimFile(m))
 }
 
 // folders returns the folders in which an upgrade replaces files.

@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -33,23 +32,40 @@ func inTrial(m *machine.Machine) bool { return exists(work(m, trialFile)) || exi
 
 // try puts the new files of some daemons in place. The job scheduler's program waits for its own trial, so that a scheduler that
 // crashes in the meantime doesn't come back new.
-func try(_ context.Context, m *machine.Machine, t trial) (_ any, err error) {
-	t.Files = slices.DeleteFunc(filesWith(m, newEnding), func(file string) bool {
-		return m.SchedulerAddress() != "" && (filepath.Base(file) == "mezzo-jobs") != slices.Contains(t.Kinds, fleet.SchedulerKind)
-	})
+func try(_ context.Context, m *machine.Machine, t trial) (any, error) {
+	t.Files = filesWith(m, newEnding)
+	if m.SchedulerAddress() != "" {
+		triesScheduler := slices.Contains(t.Kinds, fleet.SchedulerKind)
+		t.Files = slices.DeleteFunc(t.Files, func(file string) bool { return (filepath.Base(file) == "mezzo-jobs") != triesScheduler })
+	}
+	if exists(work(m, undoFile)) {
+		return nil, errors.New("the machine has given its trial up")
+	}
 	if !inTrial(m) {
-		err = removeAll(m, oldEnding)
-		for _, file := range t.Files { // with hard links, going back needs no room
-			err = errors.Join(err, orMissing(os.Link(file, file+oldEnding)))
-		}
-		if err = cmp.Or(err, syncFolders(m), os.WriteFile(work(m, startsFile), nil, 0o644)); err == nil {
-			err = atomicfile.Write(work(m, trialFile), encode(t), 0o644)
+		if err := t.begin(m); err != nil {
+			return nil, err
 		}
 	}
-	if err := cmp.Or(err, step.Detach(m, action, "watch", nil)); err != nil {
+	if err := step.Detach(m, action, "watch", nil); err != nil {
 		return nil, err
 	}
 	return nil, t.replace(m, newEnding)
+}
+
+// begin keeps the old files, and then notes that the machine is in a trial.
+func (t trial) begin(m *machine.Machine) error {
+	if err := errors.Join(removeAll(m, oldEnding), os.RemoveAll(work(m, startsFile))); err != nil { // those of the last trial
+		return err
+	}
+	for _, file := range t.Files { // with hard links, going back needs no room
+		if err := orMissing(os.Link(file, file+oldEnding)); err != nil {
+			return err
+		}
+	}
+	if err := syncFolders(m); err != nil {
+		return err
+	}
+	return atomicfile.Write(work(m, trialFile), encode(t), 0o644)
 }
 
 // replace renames the files that have an ending. Running programs, such as those of containers, keep the files that they have.
@@ -75,16 +91,21 @@ func orMissing(err error) error {
 }
 
 func confirm(_ context.Context, m *machine.Machine, _ any) (any, error) {
-	return nil, cmp.Or(orMissing(os.Remove(work(m, trialFile))), syncFolders(m))
+	err := orMissing(os.Remove(work(m, trialFile)))
+	return nil, errors.Join(err, syncFolders(m))
 }
 
 // undo gives the trial up. The machine then goes back by itself.
 func undo(_ context.Context, m *machine.Machine, _ any) (any, error) {
-	return nil, cmp.Or(giveUp(m), step.Detach(m, action, "watch", nil))
+	if err := giveUp(m); err != nil {
+		return nil, err
+	}
+	return nil, step.Detach(m, action, "watch", nil)
 }
 
 func giveUp(m *machine.Machine) error {
-	return cmp.Or(orMissing(os.Rename(work(m, trialFile), work(m, undoFile))), syncFolders(m))
+	err := orMissing(os.Rename(work(m, trialFile), work(m, undoFile)))
+	return errors.Join(err, syncFolders(m))
 }
 
 // watch goes back unless the trial is confirmed in time, since new programs may cut the machine off.
@@ -116,7 +137,10 @@ func watch(ctx context.Context, m *machine.Machine, _ any) (any, error) {
 	if err := t.replace(m, ending); err != nil {
 		return nil, err
 	}
-	return "the trial wasn't confirmed", errors.Join(m.Restart(ctx, t.Kinds...), os.Remove(work(m, undoFile)))
+	if err := m.Restart(ctx, t.Kinds...); err != nil {
+		return nil, err
+	}
+	return "the trial wasn't confirmed", os.Remove(work(m, undoFile))
 }
 
 // Resume watches the machine's trial, if it's in one. An agent calls it before it loads anything, because a power loss ends the watcher.

@@ -50,6 +50,8 @@ type state struct {
 	staged build
 	// prepared is set if the machine may have files to remove, and unfinished if it needs its package.
 	prepared, unfinished bool
+	// tried is the title of the last phase that this run has begun on the machine.
+	tried string
 }
 
 // Run upgrades a cluster, and returns the new version. It fails unless all daemons run that version.
@@ -65,18 +67,32 @@ func Run(ctx context.Context, d *rollout.Driver, o Options) (version string, _ e
 	if err := r.Confirm("Upgrade the cluster?"); err != nil {
 		return r.Version, err
 	}
-	switch _, err := machine.Backup(ctx, r.Client(), r.Backup); {
-	case err == nil:
-		r.Say("Saved a backup to %s.", r.Backup)
-	case slices.ContainsFunc(r.schedulers, func(s group.Member) bool { return s.Version == r.Version }) && len(r.down) > 0:
-		r.Say("Continuing without a new backup: %v.", err) // once a new scheduler leads, the old ones exit, and only their upgrade helps
-	default:
+	if err := r.backUp(ctx); err != nil {
 		return "", fmt.Errorf("nothing changed: %w", err)
 	}
 	if err := r.upgrade(ctx); err != nil {
 		return "", fmt.Errorf("the upgrade to %s has stopped: %w\nTo continue, run the command again", r.Version, err)
 	}
 	return r.Version, r.verify(ctx)
+}
+
+// backUp never replaces a file: that of an earlier run may be the only backup which the old release can read.
+func (r *run) backUp(ctx context.Context) error {
+	file := r.Backup
+	for n := 2; exists(file); n++ {
+		file = fmt.Sprintf("%s.%d", r.Backup, n)
+	}
+	_, err := machine.Backup(ctx, r.Client(), file)
+	hasNewScheduler := slices.ContainsFunc(r.schedulers, func(s group.Member) bool { return s.Version == r.Version })
+	switch {
+	case err == nil:
+		r.Say("Saved a backup to %s.", file)
+	case hasNewScheduler && len(r.down) > 0: // once a new scheduler leads, the old ones exit, and only their upgrade helps
+		r.Say("Continuing without a new backup: %v.", err)
+	default:
+		return err
+	}
+	return nil
 }
 
 func (r *run) upgrade(ctx context.Context) error {
@@ -87,7 +103,7 @@ func (r *run) upgrade(ctx context.Context) error {
 			}
 		}
 	}
-	return r.inOrder(ctx, r.unfinished(), func(ctx context.Context, batch []*rollout.Machine) error { return onEach(ctx, batch, r.finish) })
+	return r.inOrder(ctx, r.unfinished(), r.finish)
 }
 
 // advance takes some of the machines that are left through a phase.
@@ -99,34 +115,46 @@ func (r *run) advance(ctx context.Context, p phase, left []*rollout.Machine) err
 		}
 		return r.readSchedulers(ctx)
 	}
+	down := slices.DeleteFunc(slices.Clone(left), func(m *rollout.Machine) bool { return r.running(m, p.kinds[0]) != "" })
+	if len(down) > 0 {
+		return change(ctx, down) // they may have exited because of a new format
+	}
 	switch p.kinds[0] {
-	case fleet.AgentKind: // the first one goes alone
-		if err := change(ctx, left[:1]); err != nil {
+	case fleet.AgentKind:
+		if err := r.Retry(ctx, r.checkMasters); err != nil {
+			return err
+		}
+		if err := change(ctx, left[:1]); err != nil { // the first one goes alone
 			return err
 		}
 		left = left[1:]
 	case fleet.SchedulerKind:
-		if down := slices.DeleteFunc(slices.Clone(left), func(m *rollout.Machine) bool { return r.scheduler(m).Version != "" }); len(down) > 0 {
-			return change(ctx, down) // they may have exited because of a new format
-		}
 		i := max(0, slices.IndexFunc(left, func(m *rollout.Machine) bool { return r.scheduler(m).Role != group.Leader }))
 		left = left[i : i+1]
 	}
 	return r.inOrder(ctx, left, change)
 }
 
-func (r *run) inOrder(ctx context.Context, machines []*rollout.Machine, change func(context.Context, []*rollout.Machine) error) error {
-	return r.InOrder(ctx, machines, max(1, r.Pace().BatchSize(len(r.machines))), change)
+// checkMasters keeps the order if a master is off, or was set up by hand: it could take the lead with its old release.
+func (r *run) checkMasters(ctx context.Context) error {
+	daemons, err := fleet.ReadMachines(ctx, r.Client())
+	for _, d := range daemons {
+		if d.Kind == fleet.MasterKind && d.Version != r.Version {
+			return fmt.Errorf("the masters go first, but the master %s is down or runs another version", d.Name)
+		}
+	}
+	return err
 }
 
-func onEach(ctx context.Context, machines []*rollout.Machine, work func(context.Context, *rollout.Machine) error) error {
-	return rollout.OnEach(machines, func(m *rollout.Machine) error { return work(ctx, m) })
+func (r *run) inOrder(ctx context.Context, machines []*rollout.Machine, change func(context.Context, []*rollout.Machine) error) error {
+	return r.InOrder(ctx, machines, max(1, r.Pace().BatchSize(len(r.machines))), change)
 }
 
 // change tries a phase on a machine, and confirms it. Otherwise, it waits until the machine has gone back.
 func (r *run) change(ctx context.Context, p phase, m *rollout.Machine) error {
 	s, reason, test := r.states[m], r.noWayBack(p, m), r.Trial(ctx, m)
 	t := trial{Kinds: p.kinds, Timeout: r.Pace().Timeout + r.Pace().HealthyFor, Reversible: reason == ""}
+	s.tried = p.title
 	if s.Build[p.kinds[0]].Version == r.Version {
 		return r.restart(ctx, m, t.Kinds, test)
 	}
@@ -194,17 +222,19 @@ func (r *run) settle(ctx context.Context, m *rollout.Machine) error {
 	return errors.New("the machine can't go back; see upgrade.log in its agent's folder")
 }
 
-// finish installs the package, if a package manager is in charge.
-func (r *run) finish(ctx context.Context, m *rollout.Machine) (err error) {
-	s := r.states[m]
-	if s.InstalledFrom != "" {
-		r.Say("Installing the package on %s.", m)
-		if err = r.Call(ctx, m, "upgrade/install", s.InstalledFrom, nil); err == nil {
-			err = r.Restart(ctx, m, action, fleet.AgentKind) // isolator-oci needs the very file that it was started from
+// finish installs the package on the machines where a package manager is in charge.
+func (r *run) finish(ctx context.Context, batch []*rollout.Machine) error {
+	return rollout.OnEach(batch, func(m *rollout.Machine) (err error) {
+		s := r.states[m]
+		if s.InstalledFrom != "" {
+			r.Say("Installing the package on %s.", m)
+			if err = r.Call(ctx, m, "upgrade/install", s.InstalledFrom, nil); err == nil {
+				err = r.Restart(ctx, m, action, fleet.AgentKind) // isolator-oci needs the very file that it was started from
+			}
 		}
-	}
-	s.Claimed = err != nil
-	return err
+		s.Claimed = err != nil
+		return err
+	})
 }
 
 // tidy removes the packages from the machines, even if ctx has ended. What it misses, the next run removes.
@@ -213,7 +243,7 @@ func (r *run) tidy(ctx context.Context) {
 	defer cancel()
 	_ = rollout.OnEach(r.machines, func(m *rollout.Machine) error {
 		if s := r.states[m]; s != nil && s.prepared {
-			return r.Call(ctx, m, "upgrade/tidy", !s.Claimed, nil)
+			return r.Call(ctx, m, "upgrade/tidy", cleanup{KeepClaim: s.Claimed}, nil)
 		}
 		return nil
 	})

@@ -5,7 +5,8 @@ release good
 pack good
 
 step the command dies in the second trial, and a scheduler that crashes stays old
-interrupt 2 good
+interrupt 2 good --backup before.backup
+backup=$(cksum before.backup)
 restart jobs 1
 same "$(runs 1 master) $(runs 1 jobs)" "$new $old"
 same "$(tasks)" "$busy"
@@ -21,7 +22,9 @@ is_back 2
 
 step the command continues
 eventually 'admin status'
-upgrade good
+upgrade good --backup before.backup
+same "$(cksum before.backup)" "$backup"
+test -s before.backup.2
 same "$(runs 2 agent)" $new
 for n in 1 2; do lacks 'upgrade|mezzo-(old|new)' on $n ls -A /mnt/bin $dir; done
 tasks_get first 1 2
