@@ -36,7 +36,7 @@ runs() {
 }
 
 # files N... lists the programs, lock files and any leftovers of machines.
-files() { local n; for n; do on $n sh -c "ls -A /mnt/bin $dir | grep -v '\.pid$'; cksum /mnt/bin/* $dir/*.lock.json"; done; }
+files() { local n; for n; do on $n sh -c "ls -A /mnt/bin $dir | grep -vE '\.pid$|^backups$'; cksum /mnt/bin/* $dir/*.lock.json"; done; }
 
 # two_machines sets up a master and an agent, and starts a task on each.
 two_machines() {
