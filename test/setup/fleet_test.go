@@ -24,7 +24,7 @@ func TestOnlyAdministratorsRunSteps(t *testing.T) { //nolint:paralleltest // it 
 }
 
 // Three masters and two more machines reboot once each, although the command is killed halfway. A service's client loses no request,
-// and a clustered job never lacks two members.
+// a clustered job never lacks two members, and a service that starts slowly keeps a replica.
 func TestRebootFiveMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	shared := t.TempDir()
 	lan.ShareHAProxy(t, shared)

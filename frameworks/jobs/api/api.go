@@ -47,6 +47,10 @@ type Status struct {
 	Images job.Digests `json:"images,omitempty"`
 	// ScheduleOff is set for a cron job in a preview, unless its schedule is on there.
 	ScheduleOff bool `json:"schedule_off,omitempty"`
+	// Anchored is set for a service whose volumes tie its instances to their machines.
+	Anchored bool `json:"anchored,omitempty"`
+	// Clustered is set for a service with several instances that each have their own data or name.
+	Clustered bool `json:"clustered,omitempty"`
 	// FrontDoor is set if the current version is a front door.
 	FrontDoor bool `json:"front_door,omitempty"`
 	// OldRoutes has the hosts whose front door lacks the latest routes, each with a number that grows when that door gets newer ones.

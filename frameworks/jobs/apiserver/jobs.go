@@ -182,6 +182,8 @@ func describe(t *access.Team, state *job.State, j *job.Job, brief bool) api.Stat
 	s.Owner, s.Mine, s.Person = j.Owner(), t.Owns(j), v.Spec.Person
 	s.Volumes = state.VolumeNotes(j, time.Now())
 	s.Framework, s.MainTask, s.OneOff = state.Framework, v.Spec.Task.Name, v.Spec.OneOff
+	s.Anchored = v.Spec.Type == job.Service && (v.Spec.Task.Resident() || v.Spec.Task.HasVolume(job.Volume.Local))
+	s.Clustered = j.Wanted > 1 && (v.HasMembers() || v.Spec.NamesMembers())
 	if s.FrontDoor = v.Spec.Task.FrontDoor != nil; s.FrontDoor {
 		s.OldRoutes = j.Behind(s.Instances)
 	}

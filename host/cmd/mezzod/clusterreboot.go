@@ -30,14 +30,10 @@ func newClusterReboot(o *cli.Options) *cobra.Command {
 	moveTimeout := cmd.Flags().Duration("move-timeout", 10*time.Minute, "longest `DURATION` that services get to leave a machine")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return x.drive(cmd, func(ctx context.Context, d *rollout.Driver, out io.Writer) (cli.Rows, error) {
-			machines, err := reboot.Run(ctx, d, reboot.Options{
+			names, err := reboot.Run(ctx, d, reboot.Options{
 				IfNeeded: *ifNeeded, Out: out, Confirm: x.confirm(cmd),
 				Drain: func(agent string) error { return cli.DrainSafely(cmd, d.Client(), agent, *moveTimeout) },
 			})
-			names := []string{}
-			for _, m := range machines {
-				names = append(names, m.String())
-			}
 			note := fmt.Sprintf("Rebooted %s.", cli.Count(len(names), "machine"))
 			return cli.Rows{Notes: []string{note}, Value: map[string]any{"rebooted": names}}, err
 		})

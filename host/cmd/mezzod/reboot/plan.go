@@ -4,64 +4,60 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rollout"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/trial"
 )
 
-// doneFor is how long an unfinished reboot spares a machine. After that, the command is probably run for another reason.
+// doneFor is how long the progress of an unfinished reboot counts. After that, the command is probably run for another reason.
 const doneFor = 24 * time.Hour
 
-// plan shows what will happen, and asks. interrupted has the machine that an earlier command was working on, if any.
-func (r *run) plan(ctx context.Context) (interrupted, others []*rollout.Machine, _ error) {
-	machines, err := r.survey(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	var skipped sync.Map
-	err = rollout.OnEach(machines, func(m *rollout.Machine) error {
-		needed := !r.IfNeeded
-		if r.IfNeeded {
-			if err := r.Call(ctx, m, "reboot/needed", nil, &needed); err != nil {
-				return err
-			}
-		}
-		if _, done := r.progress.Done[m.ID]; (done && !r.IfNeeded || !needed) && m.ID != r.progress.Machine {
-			skipped.Store(m, true)
-			return nil
+// plan returns the machines to reboot, once it has shown what will happen, and asked.
+func (r *run) plan(ctx context.Context, machines []*rollout.Machine) ([]*rollout.Machine, error) {
+	chosen := slices.Clone(machines)
+	err := rollout.OnEach(machines, func(m *rollout.Machine) error {
+		if due, err := r.isDue(ctx, m); err != nil || !due {
+			chosen[slices.Index(machines, m)] = nil
+			return err
 		}
 		return r.Call(ctx, m, "reboot/boot", nil, nil) // it fails if the machine has no way to reboot
 	})
 	if err != nil {
-		return nil, nil, fmt.Errorf("nothing changed: %w", err)
+		return nil, fmt.Errorf("nothing changed: %w", err)
 	}
-	for _, m := range machines {
-		if _, skip := skipped.Load(m); m.ID == r.progress.Machine {
-			interrupted = append(interrupted, m)
-		} else if !skip {
-			others = append(others, m)
-		}
-	}
-	chosen := slices.Concat(interrupted, others)
+	chosen = slices.DeleteFunc(chosen, func(m *rollout.Machine) bool { return m == nil })
 	if len(chosen) == 0 {
-		return nil, nil, nil
+		return nil, nil
 	}
 	r.line("These are drained and rebooted one at a time, the masters last: %s.", rollout.ListOf(chosen))
 	if err := r.showJobs(ctx, chosen); err != nil {
-		return nil, nil, fmt.Errorf("nothing changed: %w", err)
+		return nil, fmt.Errorf("nothing changed: %w", err)
 	}
-	voters := slices.DeleteFunc(machines, func(m *rollout.Machine) bool { return !m.Votes() })
+	voters := slices.DeleteFunc(slices.Clone(machines), func(m *rollout.Machine) bool { return !m.Votes() })
 	if len(voters) < 3 && slices.ContainsFunc(chosen, (*rollout.Machine).Votes) {
 		r.line("With fewer than three masters, the cluster has no leader while one reboots. Tasks on other machines keep running.")
 	}
-	return interrupted, others, r.Confirm("Reboot these machines?")
+	return chosen, r.Confirm("Reboot these machines?")
 }
+
+func (r *run) isDue(ctx context.Context, m *rollout.Machine) (due bool, err error) {
+	switch {
+	case r.isBegun(m):
+		return true, nil
+	case r.IfNeeded:
+		err = r.Call(ctx, m, "reboot/needed", nil, &due)
+		return due, err
+	}
+	return !slices.Contains(r.progress.Done, m.ID), nil
+}
+
+// isBegun reports whether this command, or an earlier one, is in the middle of a machine's reboot.
+func (r *run) isBegun(m *rollout.Machine) bool { return m.ID == r.progress.Machine }
 
 // survey reads the progress, and returns the machines. It refuses while a master, or the machine that was rebooted last, is away.
 func (r *run) survey(ctx context.Context) ([]*rollout.Machine, error) {
@@ -69,10 +65,10 @@ func (r *run) survey(ctx context.Context) ([]*rollout.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.progress = stored.History.Reboot; r.progress.Done == nil {
-		r.progress.Done = map[string]time.Time{}
+	r.progress = stored.History.Reboot
+	if time.Since(r.progress.Updated) > doneFor {
+		r.progress.Done, r.progress.Boot = nil, rollout.Boot{}
 	}
-	maps.DeleteFunc(r.progress.Done, func(_ string, at time.Time) bool { return time.Since(at) > doneFor })
 	if len(r.progress.Done) > 0 || r.progress.Machine != "" {
 		r.line("Continuing an unfinished reboot, which is done with %s.", cli.Count(len(r.progress.Done), "machine"))
 	}
@@ -80,11 +76,12 @@ func (r *run) survey(ctx context.Context) ([]*rollout.Machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	away, err := r.isInactive(ctx, r.progress.Agent)
+	inactive, err := r.Client().InactiveAgents(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if away && !slices.ContainsFunc(machines, func(m *rollout.Machine) bool { return m.ID == r.progress.Machine }) {
+	isMember := slices.ContainsFunc(inactive, func(a client.InactiveAgent) bool { return a.ID == r.progress.Agent })
+	if isMember && !slices.ContainsFunc(machines, r.isBegun) {
 		return nil, fmt.Errorf("the machine at %s hasn't come back from its reboot; run the command again when it has, "+
 			"or remove it with `mezzo cluster leave %s`", r.progress.Machine, r.progress.Agent)
 	}
@@ -97,27 +94,31 @@ func (r *run) survey(ctx context.Context) ([]*rollout.Machine, error) {
 	return machines, nil
 }
 
-// showJobs names the jobs that suffer. It refuses if a clustered job would lose two members at once, but could keep running otherwise.
+// showJobs names the jobs that suffer. It refuses if a clustered job would lose two members at once.
 func (r *run) showJobs(ctx context.Context, machines []*rollout.Machine) error {
-	jobs, err := trial.TiedJobs(ctx, r.Client().Client)
+	jobs, err := trial.Jobs(ctx, r.Client().Client)
 	if err != nil {
 		return err
 	}
 	var refusals []error
-	for _, j := range jobs {
+	for _, j := range slices.DeleteFunc(jobs, func(j trial.Job) bool { return j.Type != "batch" && !j.Anchored && !j.Clustered }) {
+		all, err := j.Instances(ctx)
+		if err != nil {
+			return err
+		}
 		for _, m := range machines {
-			elsewhere := slices.DeleteFunc(slices.Clone(j.Instances), func(i trial.Instance) bool { return i.Agent == agentOf(m) })
-			switch here := len(j.Instances) - len(elsewhere); {
+			elsewhere := slices.DeleteFunc(slices.Clone(all), func(i trial.Instance) bool { return i.Agent == agentOf(m) })
+			switch here := len(all) - len(elsewhere); {
 			case here == 0:
 			case j.Type == "batch":
-				r.line("  %s: the batch job or workspace %s ends", m, j.Name)
-			case len(elsewhere) == 0:
-				r.line("  %s: the service %s is down meanwhile, because its volume is there", m, j.Name)
-			case here == 1:
-				r.line("  %s: the service %s lacks one of %d instances meanwhile, because of its volume", m, j.Name, len(j.Instances))
-			default:
-				refusals = append(refusals, fmt.Errorf("%s would lose %d members with %s; move one with `mezzo job volume move`, "+
-					"or accept that by draining the machine yourself", j.Name, here, m))
+				r.line("  %s: the batch job or workspace %s ends", m, j)
+			case j.Clustered && here > 1 && (j.Anchored || len(elsewhere) == 0): // otherwise, the drain moves one member at a time
+				refusals = append(refusals, fmt.Errorf("%s would lose %d members with %s; spread them, or accept that with "+
+					"`mezzo agent drain --now %s`", j, here, m, m.Host))
+			case j.Anchored && len(elsewhere) == 0:
+				r.line("  %s: the service %s is down meanwhile, because its volume is there", m, j)
+			case j.Anchored:
+				r.line("  %s: the service %s lacks %d of %d instances meanwhile, because of its volume", m, j, here, len(all))
 			}
 		}
 	}

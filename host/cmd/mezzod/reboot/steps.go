@@ -24,10 +24,10 @@ func Steps() map[string]step.Func {
 // inspect returns the command that reboots the machine, and the present boot.
 func inspect(m *machine.Machine) (command []string, boot rollout.Boot, _ error) {
 	settings, err := config.Load(m.AgentFile())
-	if err == nil {
-		boot.Kernel, err = proc.BootID()
+	if err != nil {
+		return nil, boot, err
 	}
-	switch {
+	switch boot.Kernel, err = proc.BootID(); {
 	case err != nil:
 		return nil, boot, err
 	case len(settings.Agent.RebootCommand) > 0:

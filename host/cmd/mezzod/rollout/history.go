@@ -30,12 +30,15 @@ type History struct {
 
 // Reboot is the progress of `mezzo cluster reboot`.
 type Reboot struct {
-	// Done says when machines have passed their trial, by ID.
-	Done map[string]time.Time `json:"done"`
+	// Done has the IDs of the machines that have passed their trial. Updated is when Done or Boot last changed.
+	Done    []string  `json:"done"`
+	Updated time.Time `json:"updated"`
 	// Machine and Agent are the IDs of the one that the command is working on. WasInactive is set if an operator had deactivated it.
 	Machine     string `json:"machine"`
 	Agent       string `json:"agent"`
 	WasInactive bool   `json:"was_inactive"`
+	// Missing says how many instances jobs lacked even before the drain.
+	Missing map[string]int `json:"missing,omitempty"`
 	// Boot is the one that the command has told the machine to end. It's zero before that.
 	Boot Boot `json:"boot"`
 }

@@ -42,8 +42,7 @@ type jobsAPI struct {
 	// address is the scheduler's host and port.
 	address string
 	team    string
-	// teams has all teams.
-	teams []string
+	teams   []string // all that the user may use
 }
 
 // findScheduler returns a client for a scheduler that responds. The client acts as team "default", or else as the first team.

@@ -13,7 +13,7 @@ refused 'on m2: run sh: exit status 3: no power switch' admin cluster reboot "${
 grep 'fewer than three masters' refusal
 same "$(inactive)" m2
 
-step the repair restarts the agent, which is no reboot, and then the machine stays away
+step 'the repair restarts the agent, which is no reboot, and then the machine stays away'
 write_reboot "$reboot_by_file"
 apply --no-trial >/dev/null
 start_reboot --timeout 20s
@@ -31,7 +31,7 @@ eventually 'admin cluster reboot --dry-run --timeout 10s'
 start_reboot
 finish_reboot
 same "$rebooted" 'm1 '
-eventually 'same "$(inactive)" ""' # m2 has to notice that its master is another process
+same "$(inactive)" '' # m2 has found its master again
 
 step only a machine that asks reboots, and it stays as the operator has left it
 rebooted=
@@ -41,5 +41,27 @@ admin agent deactivate m2
 start_reboot --if-needed
 finish_reboot
 same "$rebooted" 'm2 '
+same "$(inactive)" m2
+
+step a clustered job with all members on one machine is refused, but replicas that share a volume are only named
+# run_pair NAME SETTING runs two instances. m1 is the only active machine.
+run_pair() {
+	admin job run - <<-END >/dev/null
+	job "$1" {
+	  count = 2
+	  update { healthy_for = "0s" }
+	  task {
+	    image   = "box"
+	    command = "exec busybox sleep 5555"
+	    mem     = 32
+	    $2
+	  }
+	}
+	END
+}
+run_pair uploads $'volume "/data" {\nname = "uploads"\nshared = true\n}'
+admin cluster reboot --dry-run | grep 'm1: the service default/uploads is down'
+run_pair db 'volume "/data" { name = "db" }'
+refused 'default/db would lose 2 members with m1' admin cluster reboot --yes
 same "$(inactive)" m2
 echo all steps have passed

@@ -1,7 +1,7 @@
 five_machines "" "$reboot_by_file"
 start_load
 
-step a clustered job, a service with a volume, and a batch job
+step a clustered job, a service with a volume, a slow service without room for a third replica, and a batch job
 admin job run - <<'END' >/dev/null
 job "db" {
   count = 3
@@ -14,6 +14,18 @@ job "db" {
     mem        = 32
     member_env = { MEMBER = "{index}" }
     volume "/data" { name = "db" }
+    ready { args = ["busybox", "test", "-e", "up"] }
+  }
+}
+job "slow" {
+  count = 2
+  constraint "hostname" { like = "m[45]" }
+  constraint "hostname" { max_per = 1 }
+  update { healthy_for = "0s" }
+  task {
+    image   = "box"
+    command = "busybox sleep 30; busybox touch up; exec busybox sleep 6666"
+    mem     = 32
     ready { args = ["busybox", "test", "-e", "up"] }
   }
 }
@@ -38,16 +50,17 @@ job "report" {
   }
 }
 END
-members() { pgrep -fxc 'busybox sleep 7777'; }
+members() { pgrep -fxc 'busybox sleep 7777' || true; }
 eventually "pgrep -fx 'sleep 9999' && same \$(members) 3"
 while :; do members; sleep 0.2; done >members &
+while :; do pgrep -fxc 'busybox sleep 6666' || true; sleep 0.2; done >replicas &
 
 step the plan
 admin cluster reboot --dry-run | tee plan
 grep 'm4: the service default/wiki is down' plan
 grep 'm5: the batch job or workspace default/report ends' plan
-same "$(grep -c 'default/db lacks one of 3' plan)" 3
-lacks 'site|fewer than three' cat plan
+same "$(grep -c 'default/db lacks 1 of 3' plan)" 3
+lacks 'site|slow|fewer than three' cat plan
 refused 'pass --yes' admin cluster reboot
 same "$(inactive)" ''
 
@@ -71,5 +84,6 @@ same "$(inactive)" ''
 step nobody has noticed
 no_request_lost
 same "$(sort -u members | xargs)" '2 3'
+same "$(sort -u replicas | xargs)" '1 2'
 eventually "pgrep -fx 'busybox sleep 8888' && same \$(members) 3"
 echo all steps have passed
