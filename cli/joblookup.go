@@ -92,8 +92,8 @@ func (l *jobLookup) each(ctx context.Context, q jobtask.Query, handle func(jobta
 
 // errOnlyJob is the error for users who may see a job but not its tasks, such as a team's deployers.
 var errOnlyJob = errors.New("you may see this job, but you don't have the right to see its tasks and their files; " +
-	"a deployer may read only the output of the versions that it has made; " +
-	"an administrator can list you as one of the team's viewers, in teams.hcl if the team comes from there")
+	"a deployer may read only the output of the versions that it has made, and a deny rule of the site can hide even that; " +
+	"unless one does, an administrator can list you as one of the team's viewers, in teams.hcl if the team comes from there")
 
 // hidesTasks reports whether the master hides the scheduler's tasks from the user. It's false until the scheduler has returned a task.
 func (l *jobLookup) hidesTasks(ctx context.Context, c *client.Client) bool {
