@@ -34,7 +34,7 @@ func (r *run) plan(ctx context.Context, machines []*rollout.Machine) ([]*rollout
 	if len(chosen) == 0 {
 		return nil, nil
 	}
-	r.line("These are drained and rebooted one at a time, the masters last: %s.", rollout.ListOf(chosen))
+	r.line("These are drained and rebooted one at a time: %s. The masters are last.", rollout.ListOf(chosen))
 	if err := r.showJobs(ctx, chosen); err != nil {
 		return nil, fmt.Errorf("nothing changed: %w", err)
 	}
@@ -118,7 +118,7 @@ func (r *run) showJobs(ctx context.Context, machines []*rollout.Machine) error {
 			case j.Anchored && len(elsewhere) == 0:
 				r.line("  %s: the service %s is down meanwhile, because its volume is there", m, j)
 			case j.Anchored:
-				r.line("  %s: the service %s lacks %d of %d instances meanwhile, because of its volume", m, j, here, len(all))
+				r.line("  %s: the service %s lacks %d of %d instances meanwhile, because of its volume", m, j, here, j.Wanted)
 			}
 		}
 	}

@@ -59,9 +59,9 @@ run_pair() {
 	}
 	END
 }
-run_pair uploads $'volume "/data" {\nname = "uploads"\nshared = true\n}'
+run_pair uploads $'volume "/data" {\nname = "default_uploads"\nshared = true\n}'
 admin cluster reboot --dry-run | grep 'm1: the service default/uploads is down'
-run_pair db 'volume "/data" { name = "db" }'
+run_pair db 'volume "/data" { name = "default_db" }'
 refused 'default/db would lose 2 members with m1' admin cluster reboot --yes
 same "$(inactive)" m2
 echo all steps have passed

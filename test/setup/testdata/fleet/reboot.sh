@@ -13,7 +13,7 @@ job "db" {
     command    = "busybox sleep 8; busybox touch /data/$HOSTNAME up; exec busybox sleep 7777"
     mem        = 32
     member_env = { MEMBER = "{index}" }
-    volume "/data" { name = "db" }
+    volume "/data" { name = "default_db" }
     ready { args = ["busybox", "test", "-e", "up"] }
   }
 }
@@ -36,7 +36,7 @@ job "wiki" {
     image   = "box"
     command = "exec busybox sleep 8888"
     mem     = 32
-    volume "/data" { name = "wiki" }
+    volume "/data" { name = "default_wiki" }
   }
 }
 END

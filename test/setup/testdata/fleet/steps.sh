@@ -30,7 +30,8 @@ task_token=$(as shop-dev exec pool/head -- sh -c 'cat $MEZZO_TOKEN_FILE')
 on 2 cat $dir/agent/joined.pem >agent.pem
 before=$(pids 2)
 for action in upgrade reboot rotate; do
-	refused "${action}_cluster" try_step $action/restart -u "shop-dev:$(cat shop-dev)"
+	refused "error: 403" try_step $action/restart -u "shop-dev:$(cat shop-dev)"
+	grep "${action}_cluster" refusal
 	refused 'error: 401' try_step $action/restart -H "Authorization: Bearer $task_token"
 	refused "A job scheduler can't run steps" try_step $action/restart -u "mezzo-jobs:$(scheduler_secret mezzo-jobs)"
 	refused "A job scheduler can't run steps" try_step $action/restart -u "shop:$(scheduler_secret shop)"
