@@ -94,8 +94,8 @@ func (r *Rotation) backUp(ctx context.Context) (ca certificate.CA, version uint6
 	return machine.Source{File: r.Path(backupFile), KeyFile: r.Path(keyFile)}.CA()
 }
 
-// replaceCA stores the new CA in the registry. Call it once the masters use the new key, so that the old key opens no backup with it.
-func (r *Rotation) replaceCA(ctx context.Context) error {
+// storeCA stores the new CA in the registry, where the masters find it.
+func (r *Rotation) storeCA(ctx context.Context) error {
 	old, version, err := r.backUp(ctx)
 	if err != nil || slices.Equal(old.Certificate, r.ca.Certificate) {
 		return err

@@ -1,8 +1,8 @@
 // Package rotate implements `mezzo cluster rotate`, which replaces the cluster's key and both CAs.
 //
 // Daemons use the first key in their file, and accept all. So the masters first accept the new key, then use it, and then drop the old
-// ones. That works from any state in between. So a command that lacks the key of an unfinished rotation starts over with another key,
-// and no master ever has to hand out a key.
+// ones. The CA changes after that. All this works from any state in between. So a command that lacks the key of an unfinished rotation
+// starts over with another key, and no master ever has to hand out a key.
 //
 // Only mezzod's commands import the package.
 package rotate
@@ -129,12 +129,12 @@ func (r *Rotation) plan(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(out, "This replaces the cluster's key and both CAs, and ends all join tokens and sessions. The new key is saved below %s.\n", r.Dir)
-	fmt.Fprintf(out, "The masters and job schedulers restart three times, one by one: %s.\n", rollout.ListOf(r.masters))
+	fmt.Fprintf(out, "The masters and job schedulers restart four times, one by one: %s.\n", rollout.ListOf(r.masters))
 	if r.state.Compromised {
 		fmt.Fprintln(out, "Nothing that the old keys sign stays trusted, so everybody has to log in again, with the new fingerprint.")
 	}
 	if r.state.Compromised || r.currentCA.MaxPathLenZero { // TLS follows no link from such a CA
-		fmt.Fprintln(out, "From phase 2 on, frameworks and other programs with a copy of the old CA can't connect until they get the new one.")
+		fmt.Fprintln(out, "From phase 4 on, frameworks and other programs with a copy of the old CA can't connect until they get the new one.")
 	}
 	for _, line := range append(lines, r.explain(absent)...) {
 		fmt.Fprintln(out, cli.Escape(line))

@@ -29,6 +29,8 @@ const (
 	accepting
 	using
 	dropping
+	// replacingCA comes last, because the masters share the CA's key with whoever has a key that they accept.
+	replacingCA
 	// finishing is the rest, once the old keys are gone.
 	finishing
 )
@@ -50,7 +52,7 @@ func (r *Rotation) Run(ctx context.Context, d *rollout.Driver) (Result, error) {
 	if err := r.holders().Begin(ctx); err != nil {
 		return Result{}, err
 	}
-	phases := map[phase]func(context.Context) error{accepting: r.accept, using: r.use, dropping: r.drop}
+	phases := map[phase]func(context.Context) error{accepting: r.accept, using: r.use, dropping: r.drop, replacingCA: r.replaceCA}
 	for r.state.Phase < finishing {
 		if err := phases[r.state.Phase](ctx); err != nil {
 			return Result{}, err
@@ -64,22 +66,16 @@ func (r *Rotation) Run(ctx context.Context, d *rollout.Driver) (Result, error) {
 }
 
 func (r *Rotation) accept(ctx context.Context) error {
-	r.d.Say("Phase 1 of 3: the masters accept the new key.")
+	r.d.Say("Phase 1 of 4: the masters accept the new key.")
 	return r.changeMasters(ctx)
 }
 
 func (r *Rotation) use(ctx context.Context) error {
-	r.d.Say("Phase 2 of 3: the cluster uses the new key and the new CAs.")
+	r.d.Say("Phase 2 of 4: the cluster uses the new key.")
 	if err := r.changeMasters(ctx); err != nil {
 		return err
 	}
-	if err := r.renewAgents(ctx); err != nil { // this comes first, because it makes the agents trust the new CA
-		return err
-	}
-	if err := r.replaceCA(ctx); err != nil {
-		return fmt.Errorf("replace the CA: %w", err)
-	}
-	if err := r.checkMasters(ctx); err != nil {
+	if err := r.renewAgents(ctx); err != nil { // this also makes the agents trust the new CA
 		return err
 	}
 	_, _, err := r.backUp(ctx)
@@ -87,11 +83,25 @@ func (r *Rotation) use(ctx context.Context) error {
 }
 
 func (r *Rotation) drop(ctx context.Context) error {
-	r.d.Say("Phase 3 of 3: the masters drop the old keys.")
+	r.d.Say("Phase 3 of 4: the masters drop the old key.")
 	if err := r.changeMasters(ctx); err != nil {
 		return err
 	}
-	return r.checkMasters(ctx)
+	return r.awaitMasters(ctx, r.acceptsNoOtherKey)
+}
+
+func (r *Rotation) replaceCA(ctx context.Context) error {
+	r.d.Say("Phase 4 of 4: the masters change to the new CA, and drop the old one.")
+	if err := r.storeCA(ctx); err != nil {
+		return fmt.Errorf("replace the CA: %w", err)
+	}
+	if err := r.awaitMasters(ctx, r.showsNewCA); err != nil {
+		return err
+	}
+	if err := r.changeMasters(ctx); err != nil {
+		return err
+	}
+	return r.awaitMasters(ctx, r.trustsNoOtherCA)
 }
 
 func (r *Rotation) finish(ctx context.Context) (Result, error) {
@@ -201,24 +211,37 @@ func (r *Rotation) ask(ctx context.Context, m *rollout.Machine) (cluster join.Cl
 	return cluster, resp.TLS.PeerCertificates, err
 }
 
-// checkMasters waits until each running master shows the new CA. In the last phase, it must also know no other CA and no other key.
-func (r *Rotation) checkMasters(ctx context.Context) error {
-	isOld := func(ca *x509.Certificate) bool { return isClusterCA(ca) && !ca.Equal(r.clusterCA) }
+// awaitMasters waits until what each running master shows passes a check.
+func (r *Rotation) awaitMasters(ctx context.Context, check func(_ join.Cluster, own *x509.Certificate) error) error {
 	return rollout.OnEach(r.masters, func(m *rollout.Machine) error {
 		return r.d.Retry(ctx, func(ctx context.Context) error {
 			cluster, chain, err := r.ask(ctx, m)
-			cas, parseErr := x509.ParseCertificates(cluster.CAs)
-			switch {
-			case err != nil || parseErr != nil:
-				return errors.Join(err, parseErr)
-			case chain[0].CheckSignatureFrom(r.clusterCA) != nil:
-				return errors.New("the master's certificate isn't from the new CA")
-			case r.state.Phase == dropping && slices.ContainsFunc(cas, isOld):
-				return errors.New("the master still trusts the old CA")
-			case r.state.Phase == dropping && !slices.Equal(cluster.AgentCAs, r.agentCA.Raw):
-				return errors.New("the master still accepts the old key")
+			if err != nil {
+				return err
 			}
-			return nil
+			return check(cluster, chain[0])
 		})
 	})
+}
+
+func (k keys) acceptsNoOtherKey(cluster join.Cluster, _ *x509.Certificate) error {
+	if !slices.Equal(cluster.AgentCAs, k.agentCA.Raw) {
+		return errors.New("the master still accepts the old key")
+	}
+	return nil
+}
+
+func (k keys) showsNewCA(_ join.Cluster, own *x509.Certificate) error {
+	if own.CheckSignatureFrom(k.clusterCA) != nil {
+		return errors.New("the master's certificate isn't from the new CA")
+	}
+	return nil
+}
+
+func (k keys) trustsNoOtherCA(cluster join.Cluster, _ *x509.Certificate) error {
+	cas, err := x509.ParseCertificates(cluster.CAs)
+	if slices.ContainsFunc(cas, func(ca *x509.Certificate) bool { return isClusterCA(ca) && !ca.Equal(k.clusterCA) }) {
+		return errors.New("the master still trusts the old CA")
+	}
+	return err
 }

@@ -110,10 +110,11 @@ func (c keyChange) changeCAs(path string) error {
 	if err != nil {
 		return err
 	}
-	cas = slices.DeleteFunc(cas, func(ca *x509.Certificate) bool {
-		return slices.Equal(ca.Raw, c.CA) || c.Phase == dropping && isClusterCA(ca)
-	})
-	return certificate.Save(path, append(certificate.Encode(c.CA), certificate.Bundle(cas...)...))
+	if c.Phase == replacingCA { // the first one counts as the cluster's CA
+		return certificate.Save(path, append(certificate.Encode(c.CA), certificate.Bundle(slices.DeleteFunc(cas, isClusterCA)...)...))
+	}
+	cas = slices.DeleteFunc(cas, func(ca *x509.Certificate) bool { return slices.Equal(ca.Raw, c.CA) })
+	return certificate.Save(path, append(certificate.Bundle(cas...), certificate.Encode(c.CA)...))
 }
 
 func isClusterCA(ca *x509.Certificate) bool {

@@ -12,7 +12,7 @@ restart master 1 # so that it notices at once
 eventually 'same "$(connected)" "m1 m2"'
 
 step no machine joins halfway
-interrupt 9 'Phase 3' --save first
+interrupt 9 'Phase 4.*\nChanging' --save first
 grep "off, or can't take part: .*m3" rotating
 eventually 'admin cluster token >halfway'
 refused 'changing its keys' on 4 mezzo cluster join "$(cat halfway)" --dir $dir --foreground

@@ -52,7 +52,7 @@ for n in 1 2 3; do
 	same "$(ask $n /documents/mezzo/schedulers -u "$(as_scheduler old.key)")" 401
 	same "$(ask $n /state -u "admin:$(cat old-admin)")" 401
 	same "$(ask $n /state -b cookies)" 401
-	same "$(ask $n /documents/mezzo/tokens --oauth2-bearer "$(cat old-recovery)")" 401
+	same "$(ask $n /documents/mezzo/tokens --oauth2-bearer "$(cat old-recovery)")" 403 # its error for a wrong token
 	for port in 5050 5055; do refused 'certificate' curl -sS -m 20 --cacert old-ca.pem https://10.7.0.$n:$port/health; done
 done
 refused 'fingerprint' laptop 8 master list
