@@ -25,6 +25,7 @@ same "$(ask 1 /documents/mezzo/tokens --oauth2-bearer "$(cat old-recovery)")" 20
 step all masters must take part
 power_off 4
 power_off 5
+restart master 1 2 3 # so that they notice at once
 eventually 'same "$(connected)" "m1 m2 m3"'
 refused 'All masters and job schedulers must take part' laptop 9 cluster rotate --yes --compromised --save keys
 admin cluster leave m4 --yes
@@ -67,11 +68,12 @@ for n in 4 5; do
 done
 on 4 sh -c "cat ca.pem >>$dir/tls/ca.pem"
 for n in 4 5; do launch $n join; done
-for n in 4 5; do eventually "on $n grep -r 'no key in the master.s join_key_file' $dir/logs"; done
-eventually "on 4 grep -rE 'different raft_key_file|bad certificate' $dir/logs/master*"
+for n in 4 5; do eventually "on $n grep 'refused the connection: .*certificate required' $dir/logs/agent.log"; done
+eventually "on 1 grep 'refused a connection to raft_listen.*client=10.7.0.4:' $dir/logs/master.log"
 lacks '^m4 ' admin master list
 same "$(connected)" 'm1 m2 m3'
-power_off 4
+power_off 4 # until now, its master has renewed both agents' certificates, with the old key
+eventually "on 5 grep 'no key in the master.s join_key_file' $dir/logs/agent.log"
 
 step the absent agent joins again, and an ordinary rotation follows
 admin cluster leave m5 --yes
