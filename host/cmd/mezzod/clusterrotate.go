@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/bootstrap"
 )
 
-const clusterRotateHelp = `Replaces the cluster's key, both CAs and the keys of identity tokens, encrypts the secrets again, and ends all join
-tokens and sessions. The masters and job schedulers restart one at a time. Tasks keep running, except for monitoring and heads.
+const clusterRotateHelp = `Replaces the cluster's key, both CAs and the keys of identity tokens, encrypts the secrets again, and ends
+all join tokens and sessions. The masters and job schedulers restart one at a time. Tasks keep running, except for monitoring and heads.
 
 The new key, the new CA and a backup go into a new folder on this machine. Keep the old key, too, for as long as you keep older
 backups. If the command stops, run it again.`

@@ -128,13 +128,13 @@ func (r *Rotation) plan(ctx context.Context, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "This replaces the cluster's key and both CAs, and ends all join tokens and sessions. The new key is saved below %s.\n", r.Dir)
+	fmt.Fprintf(out, "This replaces the cluster's key and both CAs, and ends join tokens and sessions. The new key goes below %s.\n", r.Dir)
 	fmt.Fprintf(out, "The masters and job schedulers restart four times, one by one: %s.\n", rollout.ListOf(r.masters))
 	if r.state.Compromised {
 		fmt.Fprintln(out, "Nothing that the old keys sign stays trusted, so everybody has to log in again, with the new fingerprint.")
 	}
 	if r.state.Compromised || r.currentCA.MaxPathLenZero { // TLS follows no link from such a CA
-		fmt.Fprintln(out, "From phase 4 on, frameworks and other programs with a copy of the old CA can't connect until they get the new one.")
+		fmt.Fprintln(out, "From phase 4 on, frameworks and others with a copy of the old CA can't connect until they get the new one.")
 	}
 	for _, line := range append(lines, r.explain(absent)...) {
 		fmt.Fprintln(out, cli.Escape(line))

@@ -213,7 +213,8 @@ func (a *Agent) ask(ctx context.Context, master string, cas *x509.CertPool, req 
 	}
 	post.Header.Set("Content-Type", "application/json")
 	client := http.Client{Timeout: patience, Transport: &http.Transport{
-		DialContext: a.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: patience, TLSClientConfig: trustOrFollow(cas, post.URL.Hostname()),
+		DialContext: a.Dial, DisableKeepAlives: true, TLSHandshakeTimeout: patience,
+		TLSClientConfig: trustOrFollow(cas, post.URL.Hostname()),
 	}}
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // never send the token elsewhere
 	resp, err := client.Do(post)

@@ -49,7 +49,7 @@ func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address strin
 	return greeting, err
 }
 
-// IsRefusal reports whether a connection has failed because of a certificate, the agent's or the master's. TLS alerts have no exported type.
+// IsRefusal reports whether a connection has failed because of either end's certificate. TLS alerts have no exported type.
 func IsRefusal(err error) bool {
 	text := fmt.Sprint(err)
 	return strings.Contains(text, "tls: bad certificate") || strings.Contains(text, "tls: certificate required") ||
