@@ -89,7 +89,7 @@ rotate() {
 	grep 'instances restart: mezzo-monitoring/monitoring, shop/head\.$' rotated
 	cp "$1"/*/ca.pem ca.pem
 	trusts_only_the_ca laptop
-	saved laptop agent list
+	saved laptop agents
 	on 1 cmp $dir/cluster.key "$1"/*/cluster.key
 	lacks . encrypted_with $old_id
 
@@ -118,7 +118,7 @@ echo a rotation after a compromise
 rotate second --compromised
 grep 'team shop: .*word' rotated
 for name in admin ops; do
-	refused 'rejected the credentials' as $name agent list
+	refused 'rejected the credentials' as $name agents
 	cp second/*/$name.secret $name
 	as $name user list
 done
