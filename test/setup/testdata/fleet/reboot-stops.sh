@@ -61,7 +61,7 @@ run_pair() {
 }
 run_pair uploads $'volume "/data" {\nname = "default_uploads"\nshared = true\n}'
 admin cluster reboot --dry-run | grep 'm1: the service default/uploads is down'
-run_pair db 'volume "/data" { name = "default_db" }'
+run_pair db $'volume "/data" {\nname = "default_db"\nanonymous = true\n}'
 refused 'default/db would lose 2 members with m1' admin cluster reboot --yes
 same "$(inactive)" m2
 echo all steps have passed
