@@ -19,8 +19,12 @@ func OfAgent(file string) (*Machine, error) {
 	if member == nil {
 		return nil, fmt.Errorf("%s wasn't written by `mezzo cluster init` or `join`", file)
 	}
+	config, err := filepath.Abs(filepath.Dir(file))
+	if err != nil {
+		return nil, fmt.Errorf("find %s: %w", file, err)
+	}
 	dir := filepath.Dir(member.Folder)
-	if dir == installedData {
+	if dir != config { // with --dir, the data is beside the configuration, even if that's in /var/lib/mezzo
 		dir = ""
 	}
 	return Open(dir, io.Discard)
