@@ -5,15 +5,16 @@ release good
 pack good
 
 step the command dies in the second trial, and a scheduler that crashes stays old
-interrupt 2 good --backup before.backup
+interrupt 2 good --timeout 40s --backup before.backup
 backup=$(cksum before.backup)
 restart jobs 1
 same "$(runs 1 master) $(runs 1 jobs)" "$new $old"
 same "$(tasks)" "$busy"
 
-step the power fails in that trial, and has left an agent that cannot start
+step the power fails in that trial, and has left a lock file that does not match
 power_off 2
 cp disk2/machine/agent.lock.json.mezzo-old disk2/machine/agent.lock.json
+eventually "refused '^Agents:.*(disconnected|unreachable)' admin status" # the master takes a while to notice
 refused 'the agent m2 is down' upgrade good
 same "$(runs 1 jobs)" $new
 power_on 2

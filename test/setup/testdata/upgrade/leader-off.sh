@@ -14,7 +14,7 @@ upgrade good &>interrupted &
 until (($(grep -c '^Upgrading the masters' interrupted) == 3)); do kill -0 $! || { cat interrupted; exit 1; }; sleep 0.1; done
 on 9 sh -c 'kill -KILL $(pgrep -x mezzod)'
 wait $! || true
-last=$(sed -n '$s/.* on m\(.\)\.$/\1/p' interrupted)
+last=$(sed -n 's/^Upgrading the masters .* on m\(.\)\.$/\1/p' interrupted | tail -n 1)
 power_off $last
 
 step the other agent stays old
