@@ -128,10 +128,17 @@ class Login:
         return self.tls.get_ca_certs(True) != before.get_ca_certs(True)
 
     def note_chain(self, sock: ssl.SSLSocket) -> None:
-        """Follow the CA if a server's chain leads from it to a newer one. Python shows the chain since version 3.13."""
-        chain = getattr(sock, "get_unverified_chain", list)()
+        """Follow the CA if a server's chain leads from it to a newer one."""
+        chain = _chain_of(sock)
         if self.tls and len(chain) > 2 and chain[-1] not in self.tls.get_ca_certs(True) and not self.follow_ca():
             self.ca_from = None  # don't try again for each request
+
+
+def _chain_of(sock: Any) -> list[bytes]:
+    """Return the certificates that a server has sent. Before Python 3.13, the method for that is private."""
+    if hasattr(sock, "get_unverified_chain"):
+        return list(sock.get_unverified_chain())
+    return [ssl.PEM_cert_to_DER_cert(c.public_bytes()) for c in sock._sslobj.get_unverified_chain() or []]
 
 
 def _run_mezzo(saved: Path) -> None:
