@@ -27,7 +27,7 @@ type daemons struct {
 func (d *daemons) start() {}
 
 func (d *daemons) whole(ctx context.Context, _ time.Duration) error {
-	if err := errors.Join(d.mastersWhole(ctx), d.schedulersWhole(ctx)); err != nil {
+	if err := errors.Join(d.mastersWhole(ctx), d.schedulersWhole(ctx), d.programsWhole()); err != nil {
 		return err
 	}
 	s, err := d.askStatus(ctx)

@@ -16,6 +16,7 @@
 //
 //   - A world is the cluster. Each machine has its own namespaces and disk, and all packets pass through the test's network.
 //   - A game plays rounds of faults on a world. After each round, it waits until the cluster is at full strength.
+//   - An operation is a command such as `mezzo cluster rotate`. It's one long round, which causes faults at the command's steps.
 //   - Each workload runs jobs or clients, notes what they see on the timeline, and checks its own rules. To test a new feature, add a
 //     workload to newGame, or a fault to faults.
 package nemesis

@@ -49,15 +49,22 @@ func (f fault) sickens(m *machine) int {
 	return m.number
 }
 
+// suitsCommands reports whether the fault can hit a command that changes the machines. The others are commands that need all daemons.
+func (f fault) suitsCommands() bool { return f.order == anyOrder || f.name == blackout.name }
+
 // The faults that the planted bugs need, and those with which a game begins or ends.
 var (
 	powerLoss   = fault{name: "power loss", cause: func(g *game, m *machine, _ int) func() { return g.cutPower(m) }}
 	blackout    = fault{name: "power loss on all machines", cause: (*game).blackOut, reach: severalMachines, order: alone, instant: true}
 	wrongVolume = fault{name: "reboot with another volume of the same name", cause: (*game).swapVolume, order: alone}
 	killAgent   = fault{name: "kill the agent", cause: kill("agent"), instant: true}
-	upgrade     = fault{name: "upgrade from the release", cause: (*game).upgrade, reach: noMachine, order: alone}
+	upgrade     = fault{name: "upgrade from the release", cause: (*game).upgradeRelease, reach: noMachine, order: alone}
 	replacement = fault{name: "replace a master", cause: (*game).replaceMaster, reach: severalMachines, order: alone, needsMaster: true}
 )
+
+func rotation() fault {
+	return fault{name: "rotate the keys", cause: (*game).rotate, reach: noMachine, order: alone}
+}
 
 func faults() []fault {
 	return append(partitions(),

@@ -55,17 +55,24 @@ func (f *launcher) start() {
 	f.tasks, f.ran = map[string]*task{}, cluster.Write(f.t, f.t.TempDir(), "ran", "")
 	f.info = cluster.NewFramework(f.t, &cluster.Cluster{}).Info
 	f.info.Principal, f.info.FailoverTimeout = &f.admin.name, proto.Float64(leastValue)
-	c := f.admin.connect()
 	f.client(func(ctx context.Context) {
-		defer c.Close()
-		for backoff.Sleep(ctx, 300*time.Millisecond) == nil {
-			if s, err := framework.Subscribe(ctx, c, &scheduler.Call_Subscribe{FrameworkInfo: f.info}); err == nil {
-				f.info.Id = s.Subscribed.GetFrameworkId()
-				f.follow(ctx, s)
-				s.Close()
-			}
+		for ctx.Err() == nil {
+			f.keepSubscribing(ctx)
 		}
 	})
+}
+
+// keepSubscribing returns when the framework needs another client, because the CA has changed.
+func (f *launcher) keepSubscribing(ctx context.Context) {
+	roots, c := f.roots.Load(), f.admin.connect()
+	defer c.Close()
+	for backoff.Sleep(ctx, 300*time.Millisecond) == nil && f.roots.Load() == roots {
+		if s, err := framework.Subscribe(ctx, c, &scheduler.Call_Subscribe{FrameworkInfo: f.info}); err == nil {
+			f.info.Id = s.Subscribed.GetFrameworkId()
+			f.follow(ctx, s)
+			s.Close()
+		}
+	}
 }
 
 // follow handles events until something fails.

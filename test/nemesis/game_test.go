@@ -21,6 +21,7 @@ const (
 	copiesExact    rule = "a volume's files come through each move, backup and restore, and a pushed image runs as it was sent"
 	releasesWhole  rule = "once a deployment has ended, every instance runs the current release, and no deployment kills a migration"
 	settingsHold   rule = "all machines end up with one confirmed revision of the cluster's file, and none keeps a bad one"
+	operationsHold rule = "an upgrade and a rotation succeed, and leave only the new programs and keys in use"
 	runsCount      rule = "nothing runs more often than it should, and every index of an array succeeds"
 	teamsApart     rule = "no team reaches the other's containers"
 	networksHold   rule = "no job reaches into or out of a preview, or across private networks"

@@ -10,9 +10,11 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/api"
@@ -35,22 +37,41 @@ const systemPath = "PATH=/usr/bin:/bin"
 type login struct {
 	world        *world
 	name, secret string
-	transport    *http.Transport
+
+	mu sync.Mutex
+	// current is the transport for the CA that the login has last used.
+	current *http.Transport
+}
+
+// trust makes all people trust the CAs in a PEM text, and no others.
+func (w *world) trust(ca string) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(ca))
+	must(w.t, os.Rename(cluster.Write(w.t, w.dir, "ca.new", ca), filepath.Join(w.dir, "ca.pem")))
+	w.roots.Store(roots)
 }
 
 func (w *world) newLogin(name, secret string) *login {
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(content(w.t, filepath.Join(w.dir, "ca.pem")))
 	cluster.Write(w.t, w.dir, name, secret)
-	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, ClientSessionCache: tls.NewLRUClientSessionCache(0)}, MaxIdleConnsPerHost: 4}
-	w.t.Cleanup(transport.CloseIdleConnections)
-	return &login{world: w, name: name, secret: secret, transport: transport}
+	return &login{world: w, name: name, secret: secret}
+}
+
+// transport returns a new transport once the CA has changed, so that no old connection or TLS session hides a wrong certificate.
+func (l *login) transport() *http.Transport {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if roots := l.world.roots.Load(); l.current == nil || l.current.TLSClientConfig.RootCAs != roots {
+		config := &tls.Config{RootCAs: roots, ClientSessionCache: tls.NewLRUClientSessionCache(0)}
+		l.current = &http.Transport{TLSClientConfig: config, MaxIdleConnsPerHost: 4}
+		l.world.t.Cleanup(l.current.CloseIdleConnections)
+	}
+	return l.current
 }
 
 // connect returns a client that finds the leading master, and repeats requests as Mezzo's commands do.
 func (l *login) connect() *leader.Client {
 	c, err := leader.New(leader.Config{
-		Masters: l.world.allMasters(), Principal: l.name, Secret: l.secret, TLS: l.transport.TLSClientConfig.Clone(),
+		Masters: l.world.allMasters(), Principal: l.name, Secret: l.secret, TLS: l.transport().TLSClientConfig.Clone(),
 	})
 	must(l.world.t, err)
 	return c
@@ -60,7 +81,7 @@ func (l *login) connect() *leader.Client {
 func (l *login) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.SetBasicAuth(l.name, l.secret)
-	return l.transport.RoundTrip(r)
+	return l.transport().RoundTrip(r)
 }
 
 func (l *login) send(ctx context.Context, method, url, contentType string, body []byte) (*http.Response, error) {
@@ -134,12 +155,7 @@ func (l *login) mezzo(ctx context.Context, args ...string) (string, error) {
 func (l *login) mezzoWithin(ctx context.Context, limit time.Duration, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	dir := l.world.dir
-	cmd := exec.CommandContext(ctx, filepath.Join(*l.world.bin.Load(), "mezzo"), args...)
-	cmd.Env = []string{
-		systemPath, "HOME=" + dir, "TMPDIR=" + dir, "MEZZO_MASTER=" + strings.Join(l.world.allMasters(), ","),
-		"MEZZO_CA_FILE=" + filepath.Join(dir, "ca.pem"), "MEZZO_PRINCIPAL=" + l.name, "MEZZO_SECRET_FILE=" + filepath.Join(dir, l.name),
-	}
+	cmd := l.command(ctx, args...)
 	var complaint strings.Builder
 	cmd.Stderr = &complaint
 	out, err := cmd.Output()
@@ -147,6 +163,17 @@ func (l *login) mezzoWithin(ctx context.Context, limit time.Duration, args ...st
 		err = fmt.Errorf("mezzo %s: %w: %s", strings.Join(args, " "), err, &complaint)
 	}
 	return string(out), err
+}
+
+// command prepares a run of mezzo.
+func (l *login) command(ctx context.Context, args ...string) *exec.Cmd {
+	dir := l.world.dir
+	cmd := exec.CommandContext(ctx, filepath.Join(*l.world.bin.Load(), "mezzo"), args...)
+	cmd.Env = []string{
+		systemPath, "HOME=" + dir, "TMPDIR=" + dir, "MEZZO_MASTER=" + strings.Join(l.world.allMasters(), ","),
+		"MEZZO_CA_FILE=" + filepath.Join(dir, "ca.pem"), "MEZZO_PRINCIPAL=" + l.name, "MEZZO_SECRET_FILE=" + filepath.Join(dir, l.name),
+	}
+	return cmd
 }
 
 // must is like mezzo, for a command that must succeed.

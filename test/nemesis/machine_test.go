@@ -34,7 +34,7 @@ type machine struct {
 	share string
 	// logs is a folder outside the machine's disk, so that a fault can't lose a log.
 	logs string
-	// bin is the folder with the installed programs.
+	// bin is the folder with the programs that the operator has installed by hand.
 	bin string
 	// first is the machine's first process, or nil while the machine is off.
 	first *exec.Cmd
@@ -42,13 +42,19 @@ type machine struct {
 	member bool
 }
 
+// mountPrograms shows the programs in $bin at /mnt. What an upgrade changes there goes to the machine's disk, so faults can hit it.
+const mountPrograms = `changes=/var/lib/programs$bin
+mkdir -p "$changes/upper" "$changes/work"
+sync -f /var/lib
+mount -t overlay -o "lowerdir=$bin,upperdir=$changes/upper,workdir=$changes/work" overlay /mnt`
+
 // bootScript runs as a machine's first process. It mounts the disk with noauto_da_alloc, because ext4 would otherwise
 // flush some files on its own and hide a missing fsync.
 const bootScript = `
 mount -t proc proc /proc
 mount -t tmpfs -o mode=755 tmpfs /run
 mount -o loop,noauto_da_alloc "$disk" /var/lib
-mount --bind "$bin" /mnt
+` + mountPrograms + `
 mount --bind "$share" /srv
 mount --bind "$trusted" /etc/ssl/certs/ca-certificates.crt
 echo "$name" >/proc/sys/kernel/hostname

@@ -24,7 +24,7 @@ var (
 )
 
 // longGame is the least length of a game that also releases a project, pushes images, copies a volume, applies the cluster's file,
-// and ends by replacing a master. That takes minutes, and needs restic.
+// upgrades the cluster, rotates its keys, and ends by replacing a master. That takes minutes, and needs restic.
 const longGame = 30 * time.Second
 
 func TestMain(m *testing.M) {
@@ -37,6 +37,9 @@ func TestNemesis(t *testing.T) {
 	bin := cluster.Suite.Bin
 	if d.upgrade = *seed%3 == 0; d.upgrade {
 		bin = recorded.Programs(t, recorded.Release)
+	}
+	if d.length >= longGame {
+		d.operations = []fault{buildNextRelease(t).upgrade(), rotation()}
 	}
 	g := newReportedGame(t, fmt.Sprint("seed-", *seed), bin)
 	g.outdated = d.upgrade
@@ -88,19 +91,28 @@ type deck struct {
 	length time.Duration
 	// upgrade makes the first round an upgrade. The release has known bugs, so other faults wait until then.
 	upgrade bool
+	// operations come halfway, so that other rounds hit the cluster before and after them. They bring their own faults.
+	operations []fault
 	// replacement adds a last round, which replaces a master.
 	replacement bool
 
-	end  time.Time
-	left []fault
+	// The operations' time doesn't count. During them, end is unset, and played is how much of the length has passed.
+	end    time.Time
+	played time.Duration
+	left   []fault
 }
 
 // deal returns the next round, or nil when the time is up.
 func (d *deck) deal() round {
 	if d.end.IsZero() {
-		d.end = time.Now().Add(d.length)
+		d.end = time.Now().Add(d.length - d.played)
 	}
 	left := time.Until(d.end).Round(time.Second)
+	if left <= d.length/2 && len(d.operations) > 0 {
+		b := blow{fault: d.operations[0], target: anyMachine, dice: len(d.operations)}
+		d.operations, d.played, d.end = d.operations[1:], d.length-left, time.Time{}
+		return round{b}
+	}
 	if left <= 0 && d.replacement {
 		d.replacement = false
 		return round{{fault: replacement, target: leadingScheduler, dice: d.Int()}}

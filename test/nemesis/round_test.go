@@ -117,9 +117,7 @@ func (g *game) awaitStrength(repaired time.Duration) bool {
 
 func (g *game) await(what string, repaired time.Duration, check func(workload) error) bool {
 	for from := g.now(); g.judge(); time.Sleep(1500 * time.Millisecond) {
-		for _, m := range g.machines {
-			m.revive()
-		}
+		g.reviveAll()
 		err := g.firstError(check)
 		if err == nil {
 			took := (g.now() - repaired).Round(100 * time.Millisecond)

@@ -27,6 +27,9 @@ const (
 	badMark = "# bad\n"
 )
 
+// paceFlags are for all commands that go through the machines.
+var paceFlags = []string{"--yes", "--healthy-for=1s", "--timeout=30s"}
+
 // clusterFile restarts each master and agent with a number of its own. The last placeholder is for more blocks.
 const clusterFile = `machines "all" {
   master { max_completed_frameworks = %[1]d }
@@ -58,8 +61,8 @@ func (s *settings) start() {}
 // accompany starts a rollout for every second round, and gives it a head start. The returned function waits until it has ended.
 // The other rounds show that the cluster heals in time without a command. A nil *settings starts none.
 func (s *settings) accompany(r round) (await func()) {
-	if s == nil || s.outdated || r[0].fault.order != anyOrder && r[0].fault.name != blackout.name {
-		return nothing // those faults are commands that need all daemons
+	if s == nil || s.outdated || !r[0].fault.suitsCommands() {
+		return nothing
 	}
 	if s.rounds++; s.rounds%2 == 0 {
 		return nothing
@@ -76,9 +79,7 @@ func (s *settings) accompany(r round) (await func()) {
 
 func (s *settings) awaitEnd(ended <-chan struct{}) {
 	for {
-		for _, m := range s.machines {
-			m.revive()
-		}
+		s.reviveAll()
 		select {
 		case <-ended:
 			return
@@ -116,7 +117,7 @@ func (s *settings) rollOut(ctx context.Context, flaw string) error {
 
 func (s *settings) command(ctx context.Context, args ...string) error {
 	from := s.now()
-	args = slices.Concat([]string{"cluster"}, args, []string{"--yes", "--healthy-for=1s", "--timeout=30s"})
+	args = slices.Concat([]string{"cluster"}, args, paceFlags)
 	_, err := s.admin.mezzoWithin(ctx, rolloutTime, args...)
 	s.note(rolloutsLane, from, err)
 	s.t.Logf("%s rollout %d has ended: %v", s.clock(s.now()), s.rollouts, err)

@@ -4,29 +4,85 @@ package nemesis
 
 import (
 	"context"
+	"debug/elf"
 	"errors"
+	"fmt"
+	"path/filepath"
+	"runtime"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// upgrade follows docs/upgrade.md: the masters, the agents, and then the job schedulers, one at a time and each leader last.
-func (g *game) upgrade(*machine, int) func() {
+// nextRelease is today's source with a higher version.
+type nextRelease struct{ bin, archive string }
+
+func buildNextRelease(t *testing.T) nextRelease {
+	t.Helper()
+	dir := t.TempDir()
+	next := nextRelease{filepath.Join(dir, "bin"), filepath.Join(dir, "mezzo_99.0.0_"+runtime.GOARCH+".tar.gz")}
+	shell(t, "testdata/package.sh %q %q %q %q", cluster.Suite.Root, cluster.Suite.Bin, next.bin, next.archive)
+	return next
+}
+
+// upgrade returns the fault in which an operator installs the release during other faults.
+func (next nextRelease) upgrade() fault {
+	cause := func(g *game, _ *machine, dice int) func() {
+		o := &operation{game: g, name: "upgrade"}
+		upgraded := o.operate(dice, func(ctx context.Context) error {
+			_, err := o.run(ctx, next.archive)
+			return err
+		})
+		if upgraded {
+			g.bin.Store(&next.bin)
+		}
+		return nothing
+	}
+	return fault{name: "upgrade to the next release", cause: cause, reach: noMachine, order: alone}
+}
+
+// upgradeRelease follows docs/upgrade.md for the release, which can't receive programs. The operator installs them on each machine,
+// masters first, and the command then restarts the job schedulers.
+func (g *game) upgradeRelease(*machine, int) func() {
 	for _, m := range leaderLast(g.leadingMaster(0)) {
 		g.install(g.machines[m], "master", "agent")
-		g.restart(g.machines[m], "master")
 	}
 	g.install(g.machines[machines], "agent")
-	for n := 1; n <= machines; n++ {
-		g.restart(g.machines[n], "agent")
-	}
-	for _, m := range leaderLast(g.leadingScheduler(0)) {
-		g.restart(g.machines[m], "jobs")
-	}
 	g.bin.Store(&cluster.Suite.Bin)
+	_, err := (&operation{game: g, name: "upgrade"}).run(g.t.Context())
+	must(g.t, err)
 	g.outdated = false
 	return nothing
+}
+
+// programsWhole returns an error unless each running daemon is the very program that people have.
+func (d *daemons) programsWhole() (err error) {
+	for n, m := range d.machines {
+		programs := map[string]string{"agent": "mezzod"}
+		if d.hasMaster(n) {
+			programs["master"], programs["jobs"] = "mezzod", "mezzo-jobs"
+		}
+		for daemon, program := range programs {
+			running, readErr := buildID(m.path("/proc/" + m.read(machineDir+"/"+daemon+".pid") + "/exe"))
+			if want, _ := buildID(filepath.Join(*d.bin.Load(), program)); readErr != nil || running != want {
+				err = errors.Join(err, fmt.Errorf("the %s of %s doesn't run %s from %s", daemon, m.name, program, *d.bin.Load()), readErr)
+			}
+		}
+	}
+	return err
+}
+
+// buildID returns Go's hash of a program. That's faster than reading all of it.
+func buildID(path string) (string, error) {
+	program, err := elf.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer program.Close()
+	id, err := program.Section(".note.go.buildid").Data()
+	return string(id), err
 }
 
 func leaderLast(leader int) (order []int) {
@@ -36,12 +92,15 @@ func leaderLast(leader int) (order []int) {
 	return order
 }
 
-// install replaces a machine's programs with the current build, and writes the plugin lock files of the given daemons.
+// install replaces a machine's programs with the current build, writes the plugin lock files of the given daemons, and restarts those.
 func (g *game) install(m *machine, daemons ...string) {
 	m.bin = cluster.Suite.Bin
-	m.do("mount --bind %q /mnt", m.bin)
+	m.do("bin=%q; %s", m.bin, mountPrograms)
 	for _, daemon := range daemons {
 		m.do("mezzo plugin lock $dir/%s.hcl", daemon)
+	}
+	for _, daemon := range daemons {
+		g.restart(m, daemon)
 	}
 }
 
@@ -57,8 +116,6 @@ func (g *game) restart(m *machine, daemon string) {
 			return errors.New("it hasn't started")
 		case daemon == "master":
 			return g.admin.get(g.t.Context(), address(m.number, masterPort), "/health", nil)
-		case daemon == "jobs":
-			return g.admin.get(g.t.Context(), address(m.number, schedulerPort), "/health", nil)
 		case !strings.Contains(m.log(daemon)[logged:], "registered with master"):
 			return errors.New("it hasn't registered")
 		}

@@ -3,6 +3,7 @@
 package nemesis
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -39,8 +40,10 @@ type world struct {
 	machines map[int]*machine
 	// masterless is the number of the machine that has only an agent.
 	masterless atomic.Int32
-	// bin has the programs that people use. An upgrade changes it.
+	// bin has the programs that people use, and that the daemons must run. An upgrade changes it.
 	bin atomic.Pointer[string]
+	// roots has the CAs that people trust. A rotation changes them.
+	roots atomic.Pointer[x509.CertPool]
 	// admin and the members are logins.
 	admin   *login
 	members map[string]*login
@@ -62,7 +65,7 @@ func newWorld(t *testing.T, bin, reports string) *world {
 			t: t, number: n, name: name, network: w.network, bin: bin, trusted: trusted, share: share,
 			disk: filepath.Join(w.dir, name+".disk"), logs: filepath.Join(reports, name),
 		}
-		shell(t, "mkdir %q; truncate -s 1G %q; mkfs.ext4 -q -m 0 -b 4096 -J size=8 -N 20000 %[2]q", m.logs, m.disk)
+		shell(t, "mkdir %q; truncate -s 2G %q; mkfs.ext4 -q -m 0 -b 4096 -J size=8 -N 20000 %[2]q", m.logs, m.disk)
 		t.Cleanup(m.powerOff)
 		m.powerOn()
 		w.machines[n] = m
@@ -85,6 +88,12 @@ func (w *world) masterMachines() (all []int) {
 	return all
 }
 
+func (w *world) reviveAll() {
+	for _, m := range w.machines {
+		m.revive()
+	}
+}
+
 func (w *world) anyMaster() string {
 	return address(w.masterMachines()[rand.IntN(masters)], masterPort)
 }
@@ -104,7 +113,7 @@ func (w *world) allMasters() (all []string) {
 func memoryFolder(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "size=5g,mode=755"))
+	must(t, unix.Mount("tmpfs", dir, "tmpfs", 0, "size=9g,mode=755"))
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	return dir
 }
@@ -114,7 +123,7 @@ func (w *world) found() {
 	first := w.machines[1]
 	first.launch("init")
 	must(w.t, first.awaitReport())
-	cluster.Write(w.t, w.dir, "ca.pem", first.read(machineDir+"/tls/ca.pem"))
+	w.trust(first.read(machineDir + "/tls/ca.pem"))
 	w.admin = w.newLogin("admin", first.read(machineDir+"/admin-secret"))
 	must(w.t, w.invite(w.machines[machines]))
 	for n := 2; n <= masters; n++ {
