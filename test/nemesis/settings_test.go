@@ -28,7 +28,10 @@ const (
 )
 
 // paceFlags are for all commands that go through the machines.
-var paceFlags = []string{"--yes", "--healthy-for=1s", "--timeout=30s"}
+var paceFlags = []string{"--yes", "--timeout=30s"}
+
+// shortWatch is for the commands that put machines through a trial.
+const shortWatch = "--healthy-for=1s"
 
 // clusterFile restarts each master and agent with a number of its own. The last placeholder is for more blocks.
 const clusterFile = `machines "all" {
@@ -117,7 +120,7 @@ func (s *settings) rollOut(ctx context.Context, flaw string) error {
 
 func (s *settings) command(ctx context.Context, args ...string) error {
 	from := s.now()
-	args = slices.Concat([]string{"cluster"}, args, paceFlags)
+	args = slices.Concat([]string{"cluster"}, args, paceFlags, []string{shortWatch})
 	_, err := s.admin.mezzoWithin(ctx, rolloutTime, args...)
 	s.note(rolloutsLane, from, err)
 	s.t.Logf("%s rollout %d has ended: %v", s.clock(s.now()), s.rollouts, err)

@@ -32,7 +32,7 @@ func (next nextRelease) upgrade() fault {
 	cause := func(g *game, _ *machine, dice int) func() {
 		o := &operation{game: g, name: "upgrade"}
 		upgraded := o.operate(dice, func(ctx context.Context) error {
-			_, err := o.run(ctx, next.archive)
+			_, err := o.run(ctx, next.archive, shortWatch)
 			return err
 		})
 		if upgraded {

@@ -69,7 +69,7 @@ func newClusterApply(o *cli.Options) *cobra.Command {
 			return change, nil
 		})
 	}
-	return cmd
+	return cli.ForAdministrators(cmd)
 }
 
 // checkClusterFile finds the mistakes that need no cluster, and prints the warnings.
@@ -100,7 +100,7 @@ Upgrade all machines first. The command shows what will change, asks, and change
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return x.run(cmd, func(s rollout.Stored) (rollout.Change, error) { return s.ChangeTo(s.Document.Current.Text), nil })
 	}
-	return cmd
+	return cli.ForAdministrators(cmd)
 }
 
 func newClusterRollback(o *cli.Options) *cobra.Command {
@@ -121,7 +121,7 @@ also an unfinished one. A rollback is a rollout, too, so a second one undoes the
 		}
 		return x.run(cmd, func(s rollout.Stored) (rollout.Change, error) { return s.Rollback(number) })
 	}
-	return cmd
+	return cli.ForAdministrators(cmd)
 }
 
 // withClusterFile makes a command read the cluster's file and its history, and then call run.

@@ -28,7 +28,7 @@ type clusterChange struct {
 
 // newClusterChange adds the flags of a rollout to a command.
 func newClusterChange(o *cli.Options, cmd *cobra.Command) *clusterChange {
-	x, flags := &clusterChange{clusterOperation: newClusterOperation(o, cmd)}, cmd.Flags()
+	x, flags := &clusterChange{clusterOperation: newTrialOperation(o, cmd)}, cmd.Flags()
 	flags.StringVarP(&x.message, "message", "m", "", "`TEXT` for the history")
 	flags.IntVar(&x.pace.Canaries, "canaries", 1, "`NUMBER` of machines of each kind to change first")
 	flags.IntVar(&x.pace.Batch, "batch", 0, "`NUMBER` of machines in each later batch (default a tenth of all, and at least 5)")

@@ -29,10 +29,15 @@ func newClusterOperation(o *cli.Options, cmd *cobra.Command) *clusterOperation {
 	x, flags := &clusterOperation{o: o}, cmd.Flags()
 	flags.BoolVarP(&x.yes, "yes", "y", false, "don't ask for confirmation")
 	flags.BoolVar(&x.dryRun, "dry-run", false, "only check, and show what would change")
-	flags.DurationVar(&x.pace.HealthyFor, "healthy-for", 10*time.Second, "how long to watch each batch")
 	flags.DurationVar(&x.pace.Timeout, "timeout", 2*time.Minute, "how long a machine may take to check or use the change")
+	return x
+}
+
+// newTrialOperation is like newClusterOperation, for a command that puts each machine through a trial.
+func newTrialOperation(o *cli.Options, cmd *cobra.Command) *clusterOperation {
+	x, flags := newClusterOperation(o, cmd), cmd.Flags()
+	flags.DurationVar(&x.pace.HealthyFor, "healthy-for", 10*time.Second, "how long to watch each batch")
 	flags.BoolVar(&x.pace.NoTrial, "no-trial", false, "don't run the trial container")
-	cli.ForAdministrators(cmd)
 	return x
 }
 

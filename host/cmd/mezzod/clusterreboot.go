@@ -23,7 +23,7 @@ func newClusterReboot(o *cli.Options) *cobra.Command {
 		Use: "reboot", Short: "Reboot all machines, one at a time", Long: clusterRebootHelp, Args: cli.Args(cobra.NoArgs),
 		Example: "  mezzo cluster reboot\n  mezzo cluster reboot --if-needed --yes",
 	}
-	x, timeout := newClusterOperation(o, cmd), cmd.Flags().Lookup("timeout")
+	x, timeout := newTrialOperation(o, cmd), cmd.Flags().Lookup("timeout")
 	x.pace.Timeout = 10 * time.Minute
 	timeout.DefValue, timeout.Usage = x.pace.Timeout.String(), "how long a machine may take to come back"
 	ifNeeded := cmd.Flags().Bool("if-needed", false, "take only the machines that ask for a reboot")
@@ -35,8 +35,11 @@ func newClusterReboot(o *cli.Options) *cobra.Command {
 				Drain: func(agent string) error { return cli.DrainSafely(cmd, d.Client(), agent, *moveTimeout) },
 			})
 			note := fmt.Sprintf("Rebooted %s.", cli.Count(len(names), "machine"))
+			if len(names) == 0 {
+				note = "No machine needs a reboot."
+			}
 			return cli.Rows{Notes: []string{note}, Value: map[string]any{"rebooted": names}}, err
 		})
 	}
-	return cmd
+	return cli.ForAdministrators(cmd)
 }

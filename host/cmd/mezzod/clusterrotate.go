@@ -57,5 +57,5 @@ func newClusterRotate(o *cli.Options) *cobra.Command {
 		}
 		return nil
 	}
-	return cmd
+	return cli.ForAdministrators(cmd)
 }

@@ -25,7 +25,7 @@ func newClusterUpgrade(o *cli.Options) *cobra.Command {
 		Use: "upgrade [PACKAGE...]", Short: "Upgrade Mezzo on all machines", Long: clusterUpgradeHelp,
 		Example: "  mezzo cluster upgrade mezzo_0.5.0_amd64.deb mezzo_0.5.0_arm64.deb",
 	}
-	x := newClusterOperation(o, cmd)
+	x := newTrialOperation(o, cmd)
 	backup := cmd.Flags().String("backup", "", "`FILE` for the backup (default mezzo-TIME.backup)")
 	cmd.Flags().IntVar(&x.pace.Batch, "batch", 0, "`NUMBER` of agents to upgrade at once (default a tenth of all, and at least 5)")
 	cmd.RunE = func(cmd *cobra.Command, packages []string) error {
@@ -35,5 +35,5 @@ func newClusterUpgrade(o *cli.Options) *cobra.Command {
 			return cli.Rows{Notes: []string{"Upgraded. All daemons run " + version + "."}, Value: map[string]string{"version": version}}, err
 		})
 	}
-	return cmd
+	return cli.ForAdministrators(cmd)
 }

@@ -34,12 +34,14 @@ func (r *run) plan(ctx context.Context, machines []*rollout.Machine) ([]*rollout
 	if len(chosen) == 0 {
 		return nil, nil
 	}
+	masters := slices.DeleteFunc(slices.Clone(chosen), func(m *rollout.Machine) bool { return !m.Votes() })
+	chosen = append(slices.DeleteFunc(chosen, (*rollout.Machine).Votes), masters...)
 	r.line("These are drained and rebooted one at a time: %s. The masters are last.", rollout.ListOf(chosen))
 	if err := r.showJobs(ctx, chosen); err != nil {
 		return nil, fmt.Errorf("nothing changed: %w", err)
 	}
 	voters := slices.DeleteFunc(slices.Clone(machines), func(m *rollout.Machine) bool { return !m.Votes() })
-	if len(voters) < 3 && slices.ContainsFunc(chosen, (*rollout.Machine).Votes) {
+	if len(voters) < 3 && len(masters) > 0 {
 		r.line("With fewer than three masters, the cluster has no leader while one reboots. Tasks on other machines keep running.")
 	}
 	return chosen, r.Confirm("Reboot these machines?")

@@ -62,7 +62,7 @@ func restart(ctx context.Context, m *machine.Machine, kinds []string) (any, erro
 
 // Detach runs another step of an action in a process that outlives the request and the agent. Its output goes to the file at Log.
 func Detach(m *machine.Machine, action, name string, in any) error {
-	log, err := os.OpenFile(Log(m, action), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	log, err := os.OpenFile(Log(m, action), os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, 0o600) // an earlier step may still write
 	if err != nil {
 		return fmt.Errorf("start step %s: %w", name, err)
 	}

@@ -35,7 +35,7 @@ same "$(inactive)" '' # m2 has found its master again
 
 step only a machine that asks reboots, and it stays as the operator has left it
 rebooted=
-admin cluster reboot --yes --if-needed | grep 'Rebooted 0 machines'
+admin cluster reboot --yes --if-needed | grep 'No machine needs a reboot'
 on 2 touch /run/reboot-required
 admin agent deactivate m2
 start_reboot --if-needed

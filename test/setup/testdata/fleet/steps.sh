@@ -10,6 +10,7 @@ scheduler_secret() { printf 'mezzo scheduler login v1\0%s' $1 | openssl dgst -sh
 
 step a member, a task, a scheduler and an agent
 teams shop
+for command in upgrade reboot rotate adopt; do refused "is for administrators" as shop-dev cluster $command --yes; done
 as shop-dev job run - <<'END' >/dev/null
 job "pool/worker" {
   type = "batch"
