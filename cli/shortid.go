@@ -25,7 +25,7 @@ func shortIDs(ids []string) map[string]string {
 	}
 	eachUnique(own, func(id string, n int) {
 		n = max(n, client.ShortestID)
-		for n < len(id) && !utf8.RuneStart(id[n]) {
+		for n < len(id) && (!utf8.RuneStart(id[n]) || !client.BeginsWith(id, id[:n])) {
 			n++
 		}
 		if id != "" {

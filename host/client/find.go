@@ -11,6 +11,7 @@ import (
 	"sync"
 	"unicode"
 
+	"github.com/mezzo-cluster/mezzo/internal/encoding/lazyregexp"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/shell"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -188,7 +189,7 @@ func meant[T any](ref string, byID bool, all []T, names func(T) (id, name, owner
 		switch {
 		case id == ref || name == ref && !byID:
 			exact, owners[owner] = append(exact, x), true
-		case ref != "" && !byID && (strings.HasPrefix(id, ref) || endsWith(id, ref)):
+		case ref != "" && !byID && (BeginsWith(id, ref) || endsWith(id, ref)):
 			near = append(near, x)
 		}
 	}
@@ -213,6 +214,16 @@ var clusterID = sync.OnceValue(func() *regexp.Regexp {
 // IsClusterID reports whether an ID was created by a master. Such IDs are a UUID, which many of them share, and a
 // number.
 func IsClusterID(id string) bool { return clusterID().MatchString(id) }
+
+// counterAtEnd and restOfCounter match the two halves of an ID that is cut in the middle of a serial number.
+var counterAtEnd, restOfCounter = lazyregexp.New(`-S?[1-9][0-9]*$`), lazyregexp.New(`^[0-9]+(\.|$)`)
+
+// BeginsWith reports whether a text is the beginning of an ID, and doesn't cut its serial number. Otherwise, the whole ID web.k3j2-1
+// would mean web.k3j2-12, once the master has forgotten the first of them.
+func BeginsWith(id, text string) bool {
+	rest, found := strings.CutPrefix(id, text)
+	return found && (!counterAtEnd().MatchString(text) || !restOfCounter().MatchString(rest))
+}
 
 // endsWith reports whether an ID created by a master ends with a text, and the text includes the whole number.
 func endsWith(id, text string) bool {

@@ -77,3 +77,18 @@ func TestShellWordRunsNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestAForgottenIDMeansNoLaterOne(t *testing.T) {
+	t.Parallel()
+	const master = "4ac93ecb-78dc-4c99-ab9d-79a48d28cd5a"
+	all := []string{"web.k3j2h4g5-12", "db.k3j2h4g5-34.proxy", master + "-S10"}
+	for ref, want := range map[string][]string{
+		"web.k3j2h4g5-1": nil, "db.k3j2h4g5-3": nil, master + "-S1": nil,
+		"web.k3j2": all[:1], "web.k3j2h4g5-": all[:1], "db.k3j2h4g5-34": all[1:2], "4ac93ecb-7": all[2:],
+	} {
+		got := meant(ref, false, all, func(id string) (string, string, string) { return id, "", "team" })
+		if !slices.Equal(got, want) {
+			t.Errorf("%q means %q, want %q", ref, got, want)
+		}
+	}
+}
