@@ -13,8 +13,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/rollout"
 )
 
-const clusterRebootHelp = `Drains a machine, reboots it, waits until it has passed its trial, and goes on with the next one. The masters are last.
-It first names the services that will be down because of their volumes, and the batch jobs and workspaces that will end.
+const clusterRebootHelp = `Drains a machine, reboots it, waits until it has passed its trial, and goes on with the next one.
+The masters are last. It first names the services that will be down because of their volumes, and the batch jobs and workspaces that
+will end.
 
 The command stops at the first machine that fails. If you run it again, it continues.`
 

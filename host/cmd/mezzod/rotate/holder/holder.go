@@ -170,7 +170,9 @@ func (r Rotation) askSchedulers(ctx context.Context, query string, isReady func(
 }
 
 func (r Rotation) notes(ctx context.Context, secrets map[string][]string) ([]string, error) {
-	notes := []string{"Give the new CA to all that have a copy of the old one: browsers, MEZZO_CA_FILE, and services that check identity tokens."}
+	notes := []string{
+		"Give the new CA to all that have a copy of the old one: browsers, MEZZO_CA_FILE, and services that check identity tokens.",
+	}
 	frameworks, _, err := r.Driver.Client().Frameworks(ctx)
 	for _, f := range frameworks {
 		if info := f.GetFrameworkInfo(); info.GetName() != "jobs-"+info.GetPrincipal() {
