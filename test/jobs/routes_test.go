@@ -44,6 +44,7 @@ var samples = []sample{
 	{"GET /metrics", ""},
 	{"GET /v1/members", ""},
 	{"GET /v1/backup", ""},
+	{"POST /v1/rotate", ""},
 	{"GET /v1/audit", ""},
 	{"GET /v1/launches", ""},
 	{"GET /v1/teams", ""},
