@@ -11,7 +11,7 @@ for plugin in allocator-drf isolator-cgroups; do
 	cp "$bin/$plugin" .
 	echo new >>$plugin
 done
-tar -c --transform 's,^,usr/lib/mezzo/,; s,lib/mezzo/mezzo$,bin/mezzo,' -- * | gzip -1 >"$package"
+tar -c -I 'gzip -1' -f "$package" --transform 's,^,usr/lib/mezzo/,' --transform 's,lib/mezzo/mezzo$,bin/mezzo,' -- *
 for program in "$bin"/*; do
 	[ -e "${program##*/}" ] || ln -s "$program" .
 done
