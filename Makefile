@@ -46,7 +46,7 @@ UNITS    = $(if $(filter /usr,$(PREFIX)),/usr,/usr/local)/lib/systemd/system
 export CGO_ENABLED ?= 0
 
 .DEFAULT_GOAL := help
-.PHONY: help build install uninstall demo test test-all unit sim policies conformance integration hostile faults nemesis acls groups cgroup2 windows lint fmt generate generate-check bench clean deps
+.PHONY: help build install uninstall demo test test-release test-all unit sim policies conformance integration hostile faults nemesis acls groups cgroup2 windows lint fmt generate generate-check bench clean deps
 
 help: ## list the targets
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-15s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -124,7 +124,10 @@ demo: ## start a cluster, run five tasks, and stop it (KEEP=1 leaves it running)
 test: ## run the tests that find bugs quickly (needs root)
 	@scripts/test quick
 
-test-all: ## run the other tests, which takes hours (PART=name runs one part, PART=list lists them; needs root)
+test-release: ## run what a release must pass, except the parts that have passed on this commit (AGAIN=1 runs those too; needs root)
+	@scripts/test release
+
+test-all: ## run all parts beyond `make test` in the same way, which takes hours (PART=name runs one, PART=list lists them; needs root)
 	@scripts/test $(or $(PART),all)
 
 unit: ## run the unit tests of `make test`
@@ -181,8 +184,12 @@ cgroup2: ## run the tests for cgroups v2, in a small virtual machine
 windows: build ## run the tests for Windows, under Wine (needs root)
 	@scripts/windows
 
-lint: ## run gofmt, buf lint and shellcheck, and golangci-lint, ruff and mypy on new code
+lint: ## run gofmt, buf lint, shellcheck and actionlint, and golangci-lint, ruff and mypy on new code
 	@scripts/lint
+
+.PHONY: vulncheck
+vulncheck: ## look for known vulnerabilities in the Go code that Mezzo calls (asks vuln.go.dev)
+	CGO_ENABLED=1 scripts/tool govulncheck -tags grpcnotrace ./... ./sdk/...
 
 fmt: ## format the Go files
 	git ls-files '*.go' | xargs gofmt -w

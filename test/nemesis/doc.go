@@ -5,8 +5,8 @@
 //
 //	make nemesis SECONDS=600 SEED=7
 //
-// Several runs can share a host. `make test-all PART=gameday` runs three seeds for five minutes each. PART=planted builds Mezzo with
-// each of seven bugs, such as a missing fsync, and checks that the test finds it.
+// Several runs can share a host. `make test-all PART=gameday` runs one seed for five minutes, and PART=gameday-rest two more.
+// PART=planted builds Mezzo with each of seven bugs, such as a missing fsync, and checks that the test finds it.
 //
 // A failure prints the seed, the broken rule, and a folder with the daemons' logs and timeline.svg, a picture of all faults and
 // requests. Open that in a browser, and point at a red request to see its error. REPORTS=FOLDER keeps the folder after a success, too.
