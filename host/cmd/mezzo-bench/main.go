@@ -37,9 +37,9 @@ namespaces. The others configure masters by hand, and simulate the agents.`,
 	output := root.PersistentFlags().StringP("output", "o", "table", "output format: table or json (a single object)")
 	bin := root.PersistentFlags().String("bin", "bin", "folder that contains the Mezzo binaries")
 	r := &report{output: output, w: os.Stdout}
-	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newNetworks(r, bin), newPull(r, bin))
+	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newNetworks(r, bin))
 	root.AddCommand(newNomad(r, bin), newDocker(r, bin), newCold(r, bin), newUpdate(r, bin))
-	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin), newAllocator(r, bin))
+	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin))
 	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newTrace(r, bin))
 	root.AddCommand(newSim(r))
 	return root
@@ -91,8 +91,6 @@ func show(v any) string {
 	switch v := v.(type) {
 	case float64:
 		return fmt.Sprintf("%.2f", v)
-	case allocatorFigures:
-		return fmt.Sprintf("first allocation %.2f, cycle with 1%% changed %.2f", v.First, v.Cycle)
 	case quantiles:
 		return fmt.Sprintf("p50 %.2f, p99 %.2f", v.P50, v.P99)
 	}
