@@ -177,7 +177,6 @@ func (c *agentCheck) wroteUpdate(op record.Op, ids []string) {
 	}
 	if t := c.p.w.ledger.task(ids[0], ids[1]); t != nil && !slices.Contains(t.updates, [16]byte(uuid)) { // it may only have been shortened
 		t.updates = append(t.updates, [16]byte(uuid))
-		c.p.w.ledger.updates++
 	}
 }
 

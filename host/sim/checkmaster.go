@@ -152,7 +152,6 @@ func (c *masterCheck) launched(runs ...*linkv1.RunTask) {
 			w.violate("%s launches task %s a second time", c.l.name, id)
 		default:
 			t.known, t.stray = true, c.l.deposed
-			w.ledger.launched++
 			c.loans.launched(t, info)
 		}
 	}

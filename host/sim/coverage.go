@@ -1,10 +1,5 @@
 package sim
 
-import (
-	"maps"
-	"slices"
-)
-
 // Coverage counts what has happened in one or more runs. Keys are, for example, "effect master SendAgent",
 // "event agent MasterMessage", "fault agent killed", "timer master ping" and "state TASK_RUNNING" for a state
 // that a framework was told.
@@ -16,8 +11,5 @@ func (c Coverage) Add(o Coverage) {
 		c[k] += n
 	}
 }
-
-// Keys returns everything that has happened at least once, sorted.
-func (c Coverage) Keys() []string { return slices.Sorted(maps.Keys(c)) }
 
 func (c Coverage) hit(kind, what string) { c[kind+" "+what]++ }

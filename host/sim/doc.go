@@ -9,6 +9,7 @@
 // After each step, the simulator checks the rules that must always hold. At the end, it stops the faults and
 // checks that the cluster recovers: each task has ended exactly once for its framework or is still running, and
 // no status update was lost. A run depends only on its seed. Its hash covers every event and every effect.
+// To print them for seed 7, run `go test ./host/sim -run TestReplay -v -seed 7`.
 //
 // In every fifth run, one role lends its guarantee. Only tasks that borrow may be taken back, and only after their
 // deadline. The loans of the master and the allocator must match those tasks. Once the cluster has recovered, the

@@ -111,7 +111,6 @@ func (w *world) scheduleFault() {
 		w.trace.note("fault", "strikes", f.name)
 		if f.inject(w) {
 			w.cover.hit("fault", f.name)
-			w.faults++
 		}
 		w.scheduleFault()
 	})

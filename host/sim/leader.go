@@ -119,7 +119,6 @@ func (l *leader) round() {
 	}
 	l.state = l.m.State()
 	for _, e := range effects {
-		l.w.effects++
 		l.w.traceEffect(l.name, "master", e)
 	}
 	if err := l.exec.Run(background(), effects); err != nil {

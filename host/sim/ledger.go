@@ -12,8 +12,6 @@ type ledger struct {
 	w          *world
 	frameworks []*framework
 	byID       map[string]*framework
-	// launched counts the tasks that masters have launched, and updates the status updates that agents have stored.
-	launched, updates int
 }
 
 // framework is a framework, starting with its client's first subscription.
@@ -133,15 +131,6 @@ func (f *framework) open() []*task {
 }
 
 func (f *framework) running() int { return len(f.open()) }
-
-// ended returns the number of tasks that have ended for good.
-func (l *ledger) ended() int {
-	n := 0
-	for _, f := range l.frameworks {
-		n += len(f.tasks) - f.running()
-	}
-	return n
-}
 
 // over reports whether the framework won't acknowledge any more updates.
 func (f *framework) over() bool { return f.tornDown || f.removed || f.shutDown }

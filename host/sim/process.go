@@ -94,7 +94,6 @@ func (p *process) round() {
 		effects = append(effects, did...)
 	}
 	for _, e := range effects {
-		p.w.effects++
 		p.w.traceEffect(p.name, "agent", e)
 	}
 	if err := p.exec.Run(background(), effects); err != nil && !p.dead {

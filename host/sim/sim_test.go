@@ -1,6 +1,7 @@
 package sim_test
 
 import (
+	"bytes"
 	"flag"
 	"go/ast"
 	"go/parser"
@@ -19,6 +20,11 @@ import (
 var once = flag.Bool("once", false, "run each seed once")
 
 var firstSeeds = flag.Uint64("seeds", seeds, "how many seeds TestSeeds runs; fewer than usual needn't cover everything")
+
+var (
+	replaySeed  = flag.Uint64("seed", 1, "the seed that TestReplay runs")
+	replaySteps = flag.Int("steps", steps, "how many steps TestReplay runs before the faults stop")
+)
 
 const (
 	// steps is how many steps each seed runs before its faults stop.
@@ -60,7 +66,7 @@ func TestSeeds(t *testing.T) {
 		covered.Add(r.Coverage)
 		switch {
 		case r.Err != nil:
-			t.Errorf("seed %d: %v\nreproduce with: mezzo-bench sim --seed %d --steps %d --verbose", r.Seed, r.Err, r.Seed, steps)
+			t.Errorf("seed %d: %v\nreplay it with: go test ./host/sim -run TestReplay -v -seed %d", r.Seed, r.Err, r.Seed)
 		case r.Hash != again.Hash:
 			t.Errorf("seed %d: two runs differ", r.Seed)
 		case hashes[r.Hash] != 0:
@@ -79,6 +85,29 @@ func TestSeeds(t *testing.T) {
 		if covered[want] == 0 {
 			t.Errorf("%q never happened", want)
 		}
+	}
+}
+
+// TestReplay runs one seed, and checks that tracing doesn't change the run. If -seed is given, it prints every event and effect.
+func TestReplay(t *testing.T) {
+	options := sim.Options{Seed: *replaySeed, Steps: *replaySteps}
+	plain := sim.Run(options)
+	var trace bytes.Buffer
+	options.Trace = &trace
+	traced := sim.Run(options)
+	flag.Visit(func(f *flag.Flag) {
+		if f.Name == "seed" {
+			t.Logf("trace:\n%s", &trace)
+		}
+	})
+	if traced.Err != nil {
+		t.Errorf("seed %d: %v", traced.Seed, traced.Err)
+	}
+	if traced.Hash != plain.Hash {
+		t.Error("tracing changes the run")
+	}
+	if lines := strings.Count(trace.String(), "\n"); lines < traced.Steps {
+		t.Errorf("the trace has %d lines for %d steps", lines, traced.Steps)
 	}
 }
 

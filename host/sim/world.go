@@ -28,13 +28,8 @@ type Options struct {
 // Result is the outcome of a run.
 type Result struct {
 	Seed uint64
-	// Steps is the number of events that masters and agents handled, and Effects the number of effects that followed.
-	Steps, Effects int
-	// Time is how much virtual time has passed.
-	Time time.Duration
-	// Tasks is the number of tasks that masters launched, Ended how many of them have ended, Updates the number
-	// of status updates that agents stored, and Faults the number of faults.
-	Tasks, Ended, Updates, Faults int
+	// Steps is the number of events that masters and agents handled.
+	Steps int
 	// Hash covers every event and every effect. All runs with the same seed have the same hash.
 	Hash     string
 	Coverage Coverage
@@ -68,8 +63,6 @@ type world struct {
 	schedulers []*client
 	ledger     ledger
 	lending    *lendingRun // nil unless the run lends
-	effects    int
-	faults     int
 	lastID     int
 	// givenUp has a function for each agent that an operator gave up. It reimages the agent's machine, unless that has
 	// happened.
@@ -104,11 +97,7 @@ func Run(o Options) Result {
 			w.contest()
 		}
 	})
-	return Result{
-		Seed: o.Seed, Steps: w.steps, Effects: w.effects, Time: w.now, Tasks: w.ledger.launched,
-		Ended: w.ledger.ended(), Updates: w.ledger.updates, Faults: w.faults, Hash: w.trace.hash(),
-		Coverage: w.cover, Err: w.broken,
-	}
+	return Result{Seed: o.Seed, Steps: w.steps, Hash: w.trace.hash(), Coverage: w.cover, Err: w.broken}
 }
 
 // guard reports a panic as a violated rule.

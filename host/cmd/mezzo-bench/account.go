@@ -27,10 +27,8 @@ func (m *masters) authenticate(dir string) (string, error) {
 	return fmt.Sprintf("authentication \"basic\" {\n credentials_file = %q\n}\n", file), os.WriteFile(file, text, 0o600)
 }
 
-func (m *masters) authorization(principal string) string { return basicAuth(principal, m.secret) }
-
-func basicAuth(principal, secret string) string {
-	return "Basic " + base64.StdEncoding.EncodeToString([]byte(principal+":"+secret))
+func (m *masters) authorization(principal string) string {
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(principal+":"+m.secret))
 }
 
 // teamFramework returns a framework that the shipped policies let the team run.

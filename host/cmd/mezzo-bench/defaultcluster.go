@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,11 +28,8 @@ const (
 	defaultScheduler = "127.0.0.1:5055"
 )
 
-// The logins of a default cluster: its administrator, and the only member of the team "bench".
-const (
-	clusterAdmin = "admin"
-	member       = "dev"
-)
+// member is the login of the only member of the team "bench".
+const member = "dev"
 
 // defaultCluster is a one-machine cluster with the defaults of `mezzo cluster init`, plus one extra team.
 type defaultCluster struct {
@@ -43,8 +39,7 @@ type defaultCluster struct {
 	notes []string
 
 	bin, dir string
-	init     *exec.Cmd // runs the daemons
-	tls      *tls.Config
+	init     *exec.Cmd    // runs the daemons
 	jobs     jobScheduler // a client that is signed in as the team's member
 }
 
@@ -155,8 +150,7 @@ func (c *defaultCluster) signIn(ctx context.Context, secret string) error {
 	if err != nil {
 		return err
 	}
-	c.tls = trust
-	login, err := leader.New(leader.Config{Masters: []string{defaultMaster}, Principal: member, Secret: secret, TLS: c.tls.Clone()})
+	login, err := leader.New(leader.Config{Masters: []string{defaultMaster}, Principal: member, Secret: secret, TLS: trust})
 	if err != nil {
 		return err
 	}

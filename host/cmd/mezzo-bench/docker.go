@@ -56,7 +56,7 @@ func (c *defaultCluster) withDocker(measure func(context.Context, *peer) ([]figu
 }
 
 func (c *defaultCluster) besideDocker(ctx context.Context, docker *peer, containers int) (figures []figure, err error) {
-	_, bridgeErr := c.addBridge(ctx)
+	bridgeErr := c.addBridge(ctx)
 	image, err := c.serveImage(imageSize{})
 	if err := cmp.Or(bridgeErr, err); err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Command mezzo-bench measures Mezzo, and replays the simulator's seeds. It is a program of its own so that the
-// host links neither the benchmarks nor a plugin. docs/benchmarks.md explains the figures.
+// Command mezzo-bench measures Mezzo. It is a program of its own so that the host doesn't link the benchmarks.
+// docs/benchmarks.md explains the figures.
 package main
 
 import (
@@ -37,11 +37,10 @@ namespaces. The others configure masters by hand, and simulate the agents.`,
 	output := root.PersistentFlags().StringP("output", "o", "table", "output format: table or json (a single object)")
 	bin := root.PersistentFlags().String("bin", "bin", "folder that contains the Mezzo binaries")
 	r := &report{output: output, w: os.Stdout}
-	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin), newNetworks(r, bin))
+	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin))
 	root.AddCommand(newNomad(r, bin), newDocker(r, bin), newCold(r, bin), newUpdate(r, bin))
-	root.AddCommand(newMaster(r, bin), newState(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin))
+	root.AddCommand(newMaster(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin))
 	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newTrace(r, bin))
-	root.AddCommand(newSim(r))
 	return root
 }
 

@@ -28,16 +28,3 @@ func at(sorted []time.Duration, q float64) float64 {
 func median(series []float64) float64 { return slices.Sorted(slices.Values(series))[len(series)/2] }
 
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
-
-// medianOf5 returns how many milliseconds a function takes.
-func medianOf5(do func() error) (float64, error) {
-	var took []time.Duration
-	for range 5 {
-		began := time.Now()
-		if err := do(); err != nil {
-			return 0, err
-		}
-		took = append(took, time.Since(began))
-	}
-	return quantilesOf(took).P50, nil
-}

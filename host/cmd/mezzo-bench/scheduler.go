@@ -2,15 +2,11 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net/http"
-	"os"
-	"slices"
 	"sync"
 	"time"
 
@@ -23,7 +19,6 @@ import (
 
 // testScheduler is a framework that notes when what it sends and receives crosses the wire. It speaks protobuf.
 type testScheduler struct {
-	client *http.Client // or nil for keptAlive
 	url    string
 	stream string
 	// authorization is the header with its credentials, or empty.
@@ -32,8 +27,6 @@ type testScheduler struct {
 	rescinded     sync.Map   // IDs of offers, until nextOffer skips them
 	id            *mesos.FrameworkID
 	events        chan stamped
-	body          io.Closer
-	offers        []*mesos.Offer // those that next has seen
 }
 
 // keptAlive keeps enough connections for frameworks that make several calls at a time.
@@ -46,29 +39,9 @@ type stamped struct {
 	err   error
 }
 
-// subscribe adds a framework of the administrator, whose tasks run as root.
-func (c *defaultCluster) subscribe(ctx context.Context) (*testScheduler, error) {
-	secret, err := os.ReadFile(c.path("admin-secret"))
-	if err != nil {
-		return nil, err
-	}
-	s := &testScheduler{
-		client:        &http.Client{Transport: &http.Transport{TLSClientConfig: c.tls.Clone()}},
-		url:           "https://" + defaultMaster + "/api/v1/scheduler",
-		authorization: basicAuth(clusterAdmin, string(bytes.TrimSpace(secret))),
-	}
-	return s.subscribe(ctx, &scheduler.Call_Subscribe{FrameworkInfo: &mesos.FrameworkInfo{
-		User: new("root"), Name: proto.String("bench"), Principal: proto.String(clusterAdmin), Checkpoint: proto.Bool(true),
-	}})
-}
-
 // subscribeWith subscribes any framework. authorization may be empty.
 func subscribeWith(ctx context.Context, master, authorization string, call *scheduler.Call_Subscribe) (*testScheduler, error) {
 	s := &testScheduler{url: "http://" + master + "/api/v1/scheduler", authorization: authorization}
-	return s.subscribe(ctx, call)
-}
-
-func (s *testScheduler) subscribe(ctx context.Context, call *scheduler.Call_Subscribe) (*testScheduler, error) {
 	s.id, s.events = call.GetFrameworkInfo().GetId(), make(chan stamped, 1<<16)
 	resp, err := s.post(ctx, &scheduler.Call{Type: scheduler.Call_SUBSCRIBE.Enum(), Subscribe: call})
 	if err != nil {
@@ -79,7 +52,7 @@ func (s *testScheduler) subscribe(ctx context.Context, call *scheduler.Call_Subs
 		text, _ := io.ReadAll(resp.Body)
 		return nil, fmt.Errorf("SUBSCRIBE: %s: %s", resp.Status, text)
 	}
-	s.stream, s.body = resp.Header.Get("Mesos-Stream-Id"), resp.Body
+	s.stream = resp.Header.Get("Mesos-Stream-Id")
 	s.reader.Reader = resp.Body
 	go s.read(&s.reader)
 	e, err := s.next(ctx, scheduler.Event_SUBSCRIBED)
@@ -104,7 +77,7 @@ func (s *testScheduler) read(body io.Reader) {
 	}
 }
 
-// next waits for an event of a type. Of the others, it keeps only the offers.
+// next waits for an event of a type. It skips the others.
 func (s *testScheduler) next(ctx context.Context, want scheduler.Event_Type) (stamped, error) {
 	for {
 		select {
@@ -117,7 +90,6 @@ func (s *testScheduler) next(ctx context.Context, want scheduler.Event_Type) (st
 			if e.event.GetType() == scheduler.Event_ERROR {
 				return e, errors.New(e.event.GetError().GetMessage())
 			}
-			s.offers = append(s.offers, e.event.GetOffers().GetOffers()...)
 			if e.event.GetType() == want {
 				return e, nil
 			}
@@ -143,7 +115,7 @@ func (s *testScheduler) post(ctx context.Context, call *scheduler.Call) (*http.R
 	if s.authorization != "" {
 		req.Header.Set("Authorization", s.authorization)
 	}
-	return cmp.Or(s.client, keptAlive).Do(req)
+	return keptAlive.Do(req)
 }
 
 func (s *testScheduler) send(ctx context.Context, call *scheduler.Call) error {
@@ -177,34 +149,6 @@ func (s *testScheduler) acknowledge(ctx context.Context, st *mesos.TaskStatus) e
 	return s.send(ctx, &scheduler.Call{Type: scheduler.Call_ACKNOWLEDGE.Enum(), Acknowledge: &scheduler.Call_Acknowledge{
 		AgentId: st.AgentId, TaskId: st.TaskId, Uuid: st.Uuid,
 	}})
-}
-
-// offer waits for an offer with that many CPUs. It declines smaller ones, so that the allocator merges them.
-func (s *testScheduler) offer(ctx context.Context, cpus float64) (*mesos.Offer, error) {
-	for {
-		small := &scheduler.Call_Decline{Filters: &mesos.Filters{RefuseSeconds: proto.Float64(0)}}
-		for i, o := range s.offers {
-			if roomIn(o) >= int(math.Round(cpus/taskCPUs)) {
-				s.offers = slices.Delete(s.offers, i, i+1)
-				return o, nil
-			}
-			small.OfferIds = append(small.OfferIds, o.GetId())
-		}
-		s.offers = nil
-		err := errors.Join(s.send(ctx, &scheduler.Call{Type: scheduler.Call_DECLINE.Enum(), Decline: small}),
-			s.send(ctx, &scheduler.Call{Type: scheduler.Call_REVIVE.Enum()}))
-		if err == nil {
-			_, err = s.next(ctx, scheduler.Event_OFFERS)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-}
-
-// close removes the framework.
-func (s *testScheduler) close(ctx context.Context) error {
-	return errors.Join(s.send(ctx, &scheduler.Call{Type: scheduler.Call_TEARDOWN.Enum()}), s.body.Close())
 }
 
 // taskCPUs and taskMem are the resources of a benchmark's task. Memory is in MB.
