@@ -3,6 +3,10 @@
 
 package logger
 
+import (
+	time "time"
+)
+
 // Container says whose output it is.
 type Container struct {
 	// Safe as a file name.
@@ -26,6 +30,15 @@ type WriteRequest struct {
 	Offset int64
 	// Any bytes, at most 256 KiB. They can end in the middle of a line.
 	Data []byte
+	// When the bytes were printed, sorted by offset. The list is empty if the runtime records no times.
+	Times []Time
+}
+
+// Time says when the lines from an offset up to the next Time were printed, to a tenth of a second.
+type Time struct {
+	// An offset in the stream, like that of the request.
+	Offset  int64
+	Printed time.Time
 }
 
 // CloseRequest names a container that has no more output.

@@ -7,6 +7,7 @@ package loggerconv
 
 import (
 	logger "github.com/mezzo-cluster/mezzo/sdk/logger"
+	convert "github.com/mezzo-cluster/mezzo/sdk/proto/convert"
 	v1 "github.com/mezzo-cluster/mezzo/sdk/proto/mezzo/logger/v1"
 )
 
@@ -43,6 +44,7 @@ func WriteRequestToProto(x logger.WriteRequest) *v1.WriteRequest {
 		Stream:    x.Stream,
 		Offset:    x.Offset,
 		Data:      x.Data,
+		Times:     convert.List(x.Times, TimeToProto),
 	}
 }
 
@@ -53,6 +55,23 @@ func WriteRequestFromProto(p *v1.WriteRequest) logger.WriteRequest {
 		Stream:    p.GetStream(),
 		Offset:    p.GetOffset(),
 		Data:      p.GetData(),
+		Times:     convert.List(p.GetTimes(), TimeFromProto),
+	}
+}
+
+// TimeToProto encodes a value of the type Time.
+func TimeToProto(x logger.Time) *v1.Time {
+	return &v1.Time{
+		Offset:  x.Offset,
+		Printed: convert.TimeToProto(x.Printed),
+	}
+}
+
+// TimeFromProto decodes a message. nil is an empty one.
+func TimeFromProto(p *v1.Time) logger.Time {
+	return logger.Time{
+		Offset:  p.GetOffset(),
+		Printed: convert.TimeFromProto(p.GetPrinted()),
 	}
 }
 

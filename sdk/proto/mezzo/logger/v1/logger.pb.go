@@ -11,6 +11,7 @@ package loggerv1
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -128,7 +129,9 @@ type WriteRequest struct {
 	// How many bytes of the stream the agent has sent before these.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Any bytes, at most 256 KiB. They can end in the middle of a line.
-	Data          []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	Data []byte `protobuf:"bytes,4,opt,name=data,proto3" json:"data,omitempty"`
+	// When the bytes were printed, sorted by offset. The list is empty if the runtime records no times.
+	Times         []*Time `protobuf:"bytes,5,rep,name=times,proto3" json:"times,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -191,6 +194,67 @@ func (x *WriteRequest) GetData() []byte {
 	return nil
 }
 
+func (x *WriteRequest) GetTimes() []*Time {
+	if x != nil {
+		return x.Times
+	}
+	return nil
+}
+
+// Time says when the lines from an offset up to the next Time were printed, to a tenth of a second.
+type Time struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// An offset in the stream, like that of the request.
+	Offset        int64                  `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
+	Printed       *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=printed,proto3" json:"printed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Time) Reset() {
+	*x = Time{}
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Time) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Time) ProtoMessage() {}
+
+func (x *Time) ProtoReflect() protoreflect.Message {
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Time.ProtoReflect.Descriptor instead.
+func (*Time) Descriptor() ([]byte, []int) {
+	return file_mezzo_logger_v1_logger_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Time) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *Time) GetPrinted() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Printed
+	}
+	return nil
+}
+
 // WriteResponse says that the agent doesn't need to send the bytes again.
 type WriteResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -200,7 +264,7 @@ type WriteResponse struct {
 
 func (x *WriteResponse) Reset() {
 	*x = WriteResponse{}
-	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[2]
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -212,7 +276,7 @@ func (x *WriteResponse) String() string {
 func (*WriteResponse) ProtoMessage() {}
 
 func (x *WriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[2]
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -225,7 +289,7 @@ func (x *WriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteResponse.ProtoReflect.Descriptor instead.
 func (*WriteResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_logger_v1_logger_proto_rawDescGZIP(), []int{2}
+	return file_mezzo_logger_v1_logger_proto_rawDescGZIP(), []int{3}
 }
 
 // CloseRequest names a container that has no more output.
@@ -238,7 +302,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[3]
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +314,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[3]
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +327,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_mezzo_logger_v1_logger_proto_rawDescGZIP(), []int{3}
+	return file_mezzo_logger_v1_logger_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CloseRequest) GetContainer() *Container {
@@ -282,7 +346,7 @@ type CloseResponse struct {
 
 func (x *CloseResponse) Reset() {
 	*x = CloseResponse{}
-	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[4]
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -294,7 +358,7 @@ func (x *CloseResponse) String() string {
 func (*CloseResponse) ProtoMessage() {}
 
 func (x *CloseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[4]
+	mi := &file_mezzo_logger_v1_logger_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -307,14 +371,14 @@ func (x *CloseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseResponse.ProtoReflect.Descriptor instead.
 func (*CloseResponse) Descriptor() ([]byte, []int) {
-	return file_mezzo_logger_v1_logger_proto_rawDescGZIP(), []int{4}
+	return file_mezzo_logger_v1_logger_proto_rawDescGZIP(), []int{5}
 }
 
 var File_mezzo_logger_v1_logger_proto protoreflect.FileDescriptor
 
 const file_mezzo_logger_v1_logger_proto_rawDesc = "" +
 	"\n" +
-	"\x1cmezzo/logger/v1/logger.proto\x12\x0fmezzo.logger.v1\"\x8e\x02\n" +
+	"\x1cmezzo/logger/v1/logger.proto\x12\x0fmezzo.logger.v1\x1a\x1fgoogle/protobuf/timestamp.proto\"\x8e\x02\n" +
 	"\tContainer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05agent\x18\x02 \x01(\tR\x05agent\x12\x1c\n" +
@@ -325,12 +389,16 @@ const file_mezzo_logger_v1_logger_proto_rawDesc = "" +
 	"\x06labels\x18\a \x03(\v2&.mezzo.logger.v1.Container.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8c\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb9\x01\n" +
 	"\fWriteRequest\x128\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1a.mezzo.logger.v1.ContainerR\tcontainer\x12\x16\n" +
 	"\x06stream\x18\x02 \x01(\tR\x06stream\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\x0f\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\x12+\n" +
+	"\x05times\x18\x05 \x03(\v2\x15.mezzo.logger.v1.TimeR\x05times\"T\n" +
+	"\x04Time\x12\x16\n" +
+	"\x06offset\x18\x01 \x01(\x03R\x06offset\x124\n" +
+	"\aprinted\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\aprinted\"\x0f\n" +
 	"\rWriteResponse\"H\n" +
 	"\fCloseRequest\x128\n" +
 	"\tcontainer\x18\x01 \x01(\v2\x1a.mezzo.logger.v1.ContainerR\tcontainer\"\x0f\n" +
@@ -351,28 +419,32 @@ func file_mezzo_logger_v1_logger_proto_rawDescGZIP() []byte {
 	return file_mezzo_logger_v1_logger_proto_rawDescData
 }
 
-var file_mezzo_logger_v1_logger_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_mezzo_logger_v1_logger_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_mezzo_logger_v1_logger_proto_goTypes = []any{
-	(*Container)(nil),     // 0: mezzo.logger.v1.Container
-	(*WriteRequest)(nil),  // 1: mezzo.logger.v1.WriteRequest
-	(*WriteResponse)(nil), // 2: mezzo.logger.v1.WriteResponse
-	(*CloseRequest)(nil),  // 3: mezzo.logger.v1.CloseRequest
-	(*CloseResponse)(nil), // 4: mezzo.logger.v1.CloseResponse
-	nil,                   // 5: mezzo.logger.v1.Container.LabelsEntry
+	(*Container)(nil),             // 0: mezzo.logger.v1.Container
+	(*WriteRequest)(nil),          // 1: mezzo.logger.v1.WriteRequest
+	(*Time)(nil),                  // 2: mezzo.logger.v1.Time
+	(*WriteResponse)(nil),         // 3: mezzo.logger.v1.WriteResponse
+	(*CloseRequest)(nil),          // 4: mezzo.logger.v1.CloseRequest
+	(*CloseResponse)(nil),         // 5: mezzo.logger.v1.CloseResponse
+	nil,                           // 6: mezzo.logger.v1.Container.LabelsEntry
+	(*timestamppb.Timestamp)(nil), // 7: google.protobuf.Timestamp
 }
 var file_mezzo_logger_v1_logger_proto_depIdxs = []int32{
-	5, // 0: mezzo.logger.v1.Container.labels:type_name -> mezzo.logger.v1.Container.LabelsEntry
+	6, // 0: mezzo.logger.v1.Container.labels:type_name -> mezzo.logger.v1.Container.LabelsEntry
 	0, // 1: mezzo.logger.v1.WriteRequest.container:type_name -> mezzo.logger.v1.Container
-	0, // 2: mezzo.logger.v1.CloseRequest.container:type_name -> mezzo.logger.v1.Container
-	1, // 3: mezzo.logger.v1.LoggerService.Write:input_type -> mezzo.logger.v1.WriteRequest
-	3, // 4: mezzo.logger.v1.LoggerService.Close:input_type -> mezzo.logger.v1.CloseRequest
-	2, // 5: mezzo.logger.v1.LoggerService.Write:output_type -> mezzo.logger.v1.WriteResponse
-	4, // 6: mezzo.logger.v1.LoggerService.Close:output_type -> mezzo.logger.v1.CloseResponse
-	5, // [5:7] is the sub-list for method output_type
-	3, // [3:5] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	2, // 2: mezzo.logger.v1.WriteRequest.times:type_name -> mezzo.logger.v1.Time
+	7, // 3: mezzo.logger.v1.Time.printed:type_name -> google.protobuf.Timestamp
+	0, // 4: mezzo.logger.v1.CloseRequest.container:type_name -> mezzo.logger.v1.Container
+	1, // 5: mezzo.logger.v1.LoggerService.Write:input_type -> mezzo.logger.v1.WriteRequest
+	4, // 6: mezzo.logger.v1.LoggerService.Close:input_type -> mezzo.logger.v1.CloseRequest
+	3, // 7: mezzo.logger.v1.LoggerService.Write:output_type -> mezzo.logger.v1.WriteResponse
+	5, // 8: mezzo.logger.v1.LoggerService.Close:output_type -> mezzo.logger.v1.CloseResponse
+	7, // [7:9] is the sub-list for method output_type
+	5, // [5:7] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_mezzo_logger_v1_logger_proto_init() }
@@ -386,7 +458,7 @@ func file_mezzo_logger_v1_logger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_mezzo_logger_v1_logger_proto_rawDesc), len(file_mezzo_logger_v1_logger_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
