@@ -17,7 +17,7 @@ type Rotation struct {
 // Fitting returns as much of b as fits into a file that already holds size bytes. It cuts at the end of a line if possible.
 func (r *Rotation) Fitting(b []byte, size int64) []byte {
 	room := max(0, int64(r.Size)-size) //nolint:gosec // a file's size
-	if int64(len(b)) <= room {
+	if r.Size == 0 || int64(len(b)) <= room {
 		return b
 	}
 	lines := bytes.LastIndexByte(b[:room], '\n') + 1

@@ -13,6 +13,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/drain"
 	"github.com/mezzo-cluster/mezzo/internal/container/initproto"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/rotate"
 )
 
 // logs copies output from pipes to the sandbox files, on one thread. It serves this container and the nested ones that share its
@@ -32,7 +33,7 @@ type copier struct {
 
 // logFile is a file in a sandbox, and the pipe that leads to it.
 type logFile struct {
-	rotator
+	rotate.Writer
 	pipe   int
 	closed bool // nobody can write to the pipe any more
 }
@@ -43,14 +44,14 @@ type pipeMaker func(stream int) (r, w int, err error)
 func anonymousPipe(int) (r, w int, err error) { return newPipe() }
 
 // divert replaces the descriptors of a sandbox's stdout and stderr files with pipes, and starts copying from the pipes
-// to the files. If the files have a size limit, keep the sandbox's descriptor open until s.release has returned.
+// to the files. Keep the sandbox's descriptor open until s.release has returned.
 func (s *streams) divert(limit initproto.Rotation, sandbox int, files [2]int, pipe pipeMaker) error {
 	for i, name := range [...]string{"stdout", "stderr"} {
 		r, w, err := pipe(i + 1)
 		if err != nil {
 			return err
 		}
-		l := &logFile{rotator: newRotator(limit, name, sandbox), pipe: r}
+		l := &logFile{Writer: newRotator(limit, name, sandbox), pipe: r}
 		if l.File, err = unix.FcntlInt(uintptr(files[i]), unix.F_DUPFD_CLOEXEC, 0); err == nil {
 			err = errors.Join(unix.SetNonblock(r, true), unix.Dup2(w, files[i]))
 		}
@@ -74,6 +75,7 @@ func (s *streams) release() {
 	})
 	for _, l := range s.logs {
 		closeAll(l.pipe, l.File)
+		l.CloseTimes()
 	}
 }
 
@@ -83,7 +85,7 @@ func (c *copier) add(files []*logFile) (err error) {
 		if woken, c.wake, err = newPipe(); err == nil {
 			c.work, c.buffer = make(chan func()), make([]byte, 64<<10)
 			c.started.Store(true)
-			go c.run(woken, files[0].owned())
+			go c.run(woken, files[0].Sandbox)
 		}
 	})
 	if !c.started.Load() {

@@ -72,11 +72,9 @@ func (s *streams) openLogs(plan *initproto.Plan) (err error) {
 	if plan.Idle || !hasType(1, unix.S_IFREG) {
 		return nil
 	}
-	sandbox := -1
-	if plan.Rotation.Size > 0 {
-		if sandbox, err = unix.Openat(realSandbox, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0); err != nil {
-			return err
-		}
+	sandbox, err := unix.Openat(realSandbox, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
 	}
 	return s.divertOwn(plan, sandbox)
 }

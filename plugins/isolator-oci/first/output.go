@@ -24,20 +24,14 @@ type output struct {
 
 // open replaces stdout and stderr with pipes, and starts copying from the pipes to the original files.
 func (o *output) open(limit isolator.Rotation, sandbox string) error {
-	folder := -1 // if the sandbox can't be opened, a log file that reaches its size limit is truncated instead of rotated
-	if limit.Size > 0 {
-		folder, _ = unix.Open(sandbox, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
-	}
+	// If the sandbox can't be opened, the lines get no times, and a log file that reaches its size limit is truncated instead of rotated.
+	folder, _ := unix.Open(sandbox, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	for stream, name := range map[int]string{syscall.Stdout: "stdout", syscall.Stderr: "stderr"} {
 		from, file, err := divert(stream)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case limit.Size > 0:
-			o.copy(&rotate.Writer{Rotation: rotate.Rotation{Name: name, Size: limit.Size, Files: limit.Files}, Sandbox: folder, File: file}, from)
-		default:
-			o.copy(os.NewFile(uintptr(file), name), from)
 		}
+		o.copy(&rotate.Writer{Rotation: rotate.Rotation{Name: name, Size: limit.Size, Files: limit.Files}, Sandbox: folder, File: file}, from)
 	}
 	return nil
 }
