@@ -10,6 +10,9 @@ let prefix = '';
 // askThroughMaster is for pages that the master has served. It passes their requests on to a scheduler.
 export const askThroughMaster = () => { prefix = '/ui/jobs'; };
 
+// reachesAgents reports whether the page's server passes requests on to agents.
+export const reachesAgents = () => prefix !== '';
+
 export const urlOf = (path, params) => prefix + path + query({ ...params, team: team() });
 export const pathOf = (what, job) => `/v1/${what}/${encodeURIComponent(job)}`;
 

@@ -6,9 +6,10 @@ import { Ago, Bar, Card, Choice, Empty, Facts, Head, Notice, Search, State, Tabs
 import { link } from '../route.js';
 import { Table } from '../table.js';
 import { promote, restart, rollBack, scale, stop } from './change.js';
-import { atMaster, pathOf, useData } from './data.js';
+import { atMaster, pathOf, reachesAgents, useData } from './data.js';
 import { Day } from './day.js';
 import { File } from './file.js';
+import { Logs, logsOf } from './logs.js';
 import { Paged, matches, note, traitsOf } from './jobs.js';
 import {
   Meter, brief, digestsOf, isActive, isBatch, isDeploying, isParameterized, jobLink, lastRun, progressOf, releasesOf, resourcesOf, sizeOf,
@@ -25,14 +26,18 @@ function taskAt(session, { id, containers }, ...tab) {
   return atMaster(session, ['tasks', session.framework, task ? `${id}.${task.name}` : id, ...tab]);
 }
 
+// logsAt returns the address of an instance's output. The job's own page finds it even if the master has forgotten the instance.
+const logsAt = (session, instance) => reachesAgents() ? logsOf(session.job, instance) : taskAt(session, instance, 'logs');
+
 function Problems({ job, session }) {
   const failure = job.last_failure;
   const ended = isBatch(job) ? lastRun(job) : job.deployment;
   const failed = ended?.phase === 'failed';
-  const logs = job.failures > 0 && failure && html`<a href=${taskAt(session, failure, 'logs')}>Logs</a>`;
+  const culprit = failure && html`<a href=${logsAt(session, failure)}>Logs</a>`;
+  const logs = job.failures > 0 && culprit;
   return html`
     ${failed && html`<${Notice}><b>${isBatch(job) ? `Run ${ended.number}` : `Version ${job.version}`} failed:</b> ${brief(ended.message)} ${logs}<//>`}
-    ${job.deployment?.rollback && html`<${Notice} tone="warn">It went ${brief(job.reason)}<//>`}
+    ${job.deployment?.rollback && html`<${Notice} tone="warn">It went ${brief(job.reason)} ${culprit}<//>`}
     ${job.waiting && html`<${Notice} tone="warn">
       ${job.position ? html`<a href=${link(['queue'])}>Number ${job.position} in the queue:</a>` : html`<b>Waiting:</b>`} ${brief(job.waiting, 1000)}<//>`}
     ${job.not_ready && !failed && html`<${Notice} tone="warn"><b>Not ready:</b> ${brief(job.not_ready, 500)}<//>`}
@@ -109,7 +114,7 @@ const Routes = ({ job }) => html`<${Card} title="Routes"><${Table} label="Routes
 ]} /><//>`;
 
 const Output = ({ instance, session }) => html`<span class="links">
-  <a class="link" href=${taskAt(session, instance, 'logs')}>Logs</a>
+  <a class="link" href=${logsAt(session, instance)}>Logs</a>
   ${instance.phase === 'running' && html`<a class="link" href=${taskAt(session, instance, 'terminal')}>Terminal</a>`}
 </span>`;
 
@@ -159,10 +164,12 @@ function Known({ job, tab, session, params }) {
   const { data: history, error } = useData(pathOf('history', job.name), job.version);
   const [asking, ask] = useState();
   const spec = history?.at(-1).spec;
-  const page = { session: { ...session, mainTask: spec?.task.name }, params };
+  const page = { session: { ...session, job: job.name, mainTask: spec?.task.name }, params };
   const changes = history ? changesOf(job, history) : [];
   const refused = changes.map(c => refusals?.[c.change]).findLast(Boolean);
-  const tabs = { '': 'Summary', ...isBatch(job) && !isParameterized(job) && { runs: 'Runs' }, file: 'File', versions: 'Versions' };
+  const tabs = {
+    '': 'Summary', ...reachesAgents() && { logs: 'Logs' }, ...isBatch(job) && !isParameterized(job) && { runs: 'Runs' }, file: 'File', versions: 'Versions',
+  };
   const shown = Object.hasOwn(tabs, tab) ? tab : '';
   return html`
     <${Head} title=${job.name} parent="jobs" state=${stateOf(job)} about="${capital(job.type)}${job.type === 'service' ? '' : ' job'}, version ${job.version}.">
@@ -180,6 +187,7 @@ function Known({ job, tab, session, params }) {
       <div class="columns"><${Progress} job=${job} spec=${spec} />${spec && html`<${Details} job=${job} spec=${spec} />`}</div>
       ${job.routes?.length > 0 && html`<${Routes} job=${job} />`}
       ${!isParameterized(job) && html`<${Instances} job=${job} ...${page} />`}`}
+    ${shown === 'logs' && html`<${Logs} name=${job.name} params=${params} />`}
     ${shown === 'runs' && html`<${Runs} job=${job} />`}
     ${shown === 'file' && html`<${File} job=${job} />`}
     ${shown === 'versions' && (history ? html`<${Versions} job=${job} history=${history} ask=${ask} />` : html`<${Waiting} error=${error} />`)}
@@ -190,7 +198,8 @@ export function Job({ path: [name, tab], ...page }) {
   const { data, error } = useData(pathOf('jobs', name));
   // A name such as ".." leads to another endpoint.
   if (error?.status === 404 || data && data.name !== name) {
-    return html`<${Head} title="No such job" parent="jobs" /><${Card}><${Empty}>The team has no job with this name. It may have been purged.<//><//>`;
+    return html`<${Head} title="No such job" parent="jobs" /><${Card}><${Empty}>The team has no job with this name. It may have been purged.<//><//>
+      ${reachesAgents() && html`<${Logs} name=${name} params=${page.params} />`}`;
   }
   return data ? html`<${Known} job=${data} tab=${tab} ...${page} />` : html`<${Waiting} error=${error} />`;
 }

@@ -2,6 +2,7 @@
 import { at, call, fromBase64, repeat, usePoll } from '../api.js';
 import { bytes } from '../format.js';
 import { html, useEffect, useLayoutEffect, useRef, useState } from '../html.js';
+import { readable } from '../jobs/search.js';
 import { Ago, Card, Empty, Icon, Waiting, code } from '../parts.js';
 import { link, route } from '../route.js';
 import { Pager, Table, pageSize } from '../table.js';
@@ -9,9 +10,6 @@ import { LogLevel } from './diagnosis.js';
 
 const piece = 64 * 1024; // the most that one call reads
 const maxLines = 2000;
-const escapes = /\x1b\[[0-9;?]*[a-zA-Z]/g;
-// Browsers take quadratic time for the accents of one letter, even with invisible characters between them. No language needs more than 30.
-const accents = /([\p{M}\p{Cf}]{30})[\p{M}\p{Cf}]+/gu;
 
 // tail returns a function that reads what is new in a file, and returns the end of the file. If the file grows faster
 // than anybody can read, it skips ahead.
@@ -31,7 +29,7 @@ function tail(agent, path) {
     const data = fromBase64(file.data);
     offset += data.length;
     text = (text + decoder.decode(data, { stream: true })).slice(-4 * piece).split('\n').slice(-maxLines).join('\n');
-    return { text: text.replace(escapes, '').replace(accents, '$1…'), size: Number(file.size), partial: new Blob([text]).size + 4 < offset };
+    return { text: readable(text), size: Number(file.size), partial: new Blob([text]).size + 4 < offset };
   };
 }
 
