@@ -113,6 +113,10 @@ func (l *labels) has(name string) bool {
 
 // writer returns a writer that prefixes each line with name.
 func (l *labels) writer(out io.Writer, name string) *lineWriter {
+	return wholeLines(out, l.label(out, name))
+}
+
+func (l *labels) label(out io.Writer, name string) string {
 	if l.colors == nil {
 		l.colors = map[string]text.Color{}
 	}
@@ -120,7 +124,7 @@ func (l *labels) writer(out io.Writer, name string) *lineWriter {
 		colors := []text.Color{text.FgCyan, text.FgMagenta, text.FgGreen, text.FgYellow, text.FgBlue}
 		l.colors[name] = colors[len(l.colors)%len(colors)]
 	}
-	return wholeLines(out, paletteOf(out).paint(l.colors[name], fmt.Sprintf("%-*s | ", l.width, name)))
+	return paletteOf(out).paint(l.colors[name], fmt.Sprintf("%-*s | ", l.width, name))
 }
 
 // wholeLines returns a line-buffered writer, so that the lines of several files don't get mixed when they're written to the same output.

@@ -75,6 +75,11 @@ func TestDeployersOutput(t *testing.T) {
 		says(t, s.as("ci", "exec", name, "--", "true"), 125)
 	}
 	says(t, s.as("ci", "logs", "app/others"), 1, "only the output")
+	for who, want := range map[string]int{"ci": 2, "vera": 3} {
+		if found := says(t, s.as(who, "logs", "app/", "--grep", "out"), 0); strings.Count(found, "| out\n") != want {
+			t.Errorf("%s has found %q, want the lines of %d jobs", who, found, want)
+		}
+	}
 
 	s.addRules(`deny contains "no logs" if input.action == "access_sandbox"`)
 	cluster.Eventually(t, "the site's rule applies", func() error {

@@ -165,6 +165,8 @@ func teammatesStayOut(t *testing.T, s *sharedSite, task string) {
 		}
 	}
 	says(t, s.as("vera", "logs", task), 1, "the task is personal")
+	says(t, s.as("alice", "logs", name, "--grep", "I am"), 0, "| I am nobody")
+	says(t, s.as("bob", "logs", name, "--grep", "I am"), 1, "no agent has output")
 	for _, command := range [][]string{
 		{"stop", name}, {"stop", "--purge", name}, {"restart", name}, {"scale", name, "2"}, {"rollback", name, "1"},
 	} {

@@ -142,7 +142,7 @@ func TestUploads(t *testing.T) {
 func fetcherLogs(t *testing.T, c *cluster.Cluster) string {
 	var all strings.Builder
 	must(t, filepath.WalkDir(c.Agents[0].Dir, func(path string, e fs.DirEntry, _ error) error {
-		if e != nil && e.Name() == "stderr" && strings.Contains(path, "/runs/") {
+		if e != nil && e.Name() == ".fetch.log" && strings.Contains(path, "/runs/") {
 			text, _ := os.ReadFile(path)
 			all.Write(text)
 		}

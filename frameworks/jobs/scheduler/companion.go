@@ -22,7 +22,7 @@ func (t *Team) launchInOrder(l placement.Launch, used resource.Resources) (ops [
 	executor := &mesos.ExecutorInfo{
 		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &l.Instance.ID},
 		FrameworkId: &mesos.FrameworkID{Value: new(t.State().Framework)},
-		Labels:      withPeople(l, labelsOf(job.Merge(whole.Labels, map[string]string{jobproto.OrderedLabel: "true"}))),
+		Labels:      t.withPeople(l, labelsOf(job.Merge(whole.Labels, map[string]string{jobproto.OrderedLabel: "true"}))),
 		Container:   &mesos.ContainerInfo{Type: mesos.ContainerInfo_MESOS.Enum(), NetworkInfos: whole.networks(), Hostname: optional(whole.Hostname)},
 	}
 	t.withExposures(l, &mesos.TaskInfo{Container: executor.Container})

@@ -3,6 +3,7 @@ package scheduler
 import (
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
@@ -12,21 +13,35 @@ import (
 // withClaims labels a task with its team and job. The master copies these labels into identity tokens, and loggers copy
 // them into log records. A job can't set these labels itself.
 func (t *Team) withClaims(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskInfo {
-	info.Labels = withPeople(l, info.GetLabels())
+	info.Labels = t.withPeople(l, info.GetLabels())
 	claims := labelsOf(map[string]string{team.TeamLabel: t.Name})
 	info.Labels = &mesos.Labels{Labels: slices.Concat(info.GetLabels().GetLabels(), claims.GetLabels())}
 	return info
 }
 
-// withPeople removes the labels that only the scheduler may set. It then labels the job, and the people that the version names.
+// withPeople removes the labels that only the scheduler may set. It then labels the job, its version, and the people that this names.
 // Executors get these labels too, because policies check an executor's labels when someone enters one of its tasks. labels may be nil.
-func withPeople(l placement.Launch, labels *mesos.Labels) *mesos.Labels {
-	reserved := []string{team.TeamLabel, team.JobLabel, team.AuthorLabel, team.OwnerLabel, team.PersonLabel}
-	rest := slices.DeleteFunc(labels.GetLabels(), func(l *mesos.Label) bool { return slices.Contains(reserved, l.GetKey()) })
+func (t *Team) withPeople(l placement.Launch, labels *mesos.Labels) *mesos.Labels {
 	people := map[string]string{
-		team.JobLabel: l.Instance.Job, team.AuthorLabel: l.Version.Author,
+		team.TeamLabel: "", team.JobLabel: l.Instance.Job, team.AuthorLabel: l.Version.Author,
 		team.OwnerLabel: l.Version.Owner, team.PersonLabel: l.Version.Spec.Person,
+		team.VersionLabel: strconv.Itoa(l.Version.Number), team.ReleaseLabel: t.releaseOf(l),
 	}
+	rest := slices.DeleteFunc(labels.GetLabels(), func(l *mesos.Label) bool {
+		_, reserved := people[l.GetKey()]
+		return reserved
+	})
 	maps.DeleteFunc(people, func(_, name string) bool { return name == "" })
 	return &mesos.Labels{Labels: append(rest, labelsOf(people).GetLabels()...)}
+}
+
+// releaseOf returns the number of the latest release that has a launch's version, or "".
+func (t *Team) releaseOf(l placement.Launch) string {
+	s := t.State()
+	for _, r := range slices.Backward(s.Releases[s.Releases.Owner(l.Instance.Job)]) {
+		if v := r.VersionOf(s.Job(l.Instance.Job)); v != nil && v.Revision == l.Version.Revision {
+			return strconv.Itoa(r.Number)
+		}
+	}
+	return ""
 }

@@ -30,7 +30,7 @@ func (t *Team) launchGroup(l placement.Launch, used resource.Resources) *mesos.O
 	}
 	executor := &mesos.ExecutorInfo{
 		Type: mesos.ExecutorInfo_DEFAULT.Enum(), ExecutorId: &mesos.ExecutorID{Value: &l.Instance.ID},
-		Container: pod.container(), Labels: withPeople(l, labelsOf(job.Merge(pod.Labels, volumeLabels(l)))),
+		Container: pod.container(), Labels: t.withPeople(l, labelsOf(job.Merge(pod.Labels, volumeLabels(l)))),
 		FrameworkId: &mesos.FrameworkID{Value: new(t.State().Framework)}, Resources: wire.ToMesos(used, wire.Format{RefinedReservations: true, AllocationInfo: true}),
 	}
 	return &mesos.Offer_Operation{Type: mesos.Offer_Operation_LAUNCH_GROUP.Enum(), LaunchGroup: &mesos.Offer_Operation_LaunchGroup{Executor: executor, TaskGroup: group}}

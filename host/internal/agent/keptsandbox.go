@@ -3,8 +3,10 @@ package agent
 import (
 	"hash/crc32"
 	"iter"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/record"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -13,18 +15,17 @@ import (
 // ownerHash lets readers find an executor's sandboxes without reading all records. Two executors can have the same hash.
 func ownerHash(framework, id string) uint32 { return crc32.ChecksumIEEE([]byte(framework + "/" + id)) }
 
-// kept reads the records of an executor's ended containers from disk, newest first. The wanted function filters them by container ID.
-func (s *State) kept(framework, executor string, wanted func(id string) bool) iter.Seq[record.Container] {
-	owner := ownerHash(framework, executor)
+// kept reads the records of the wanted ended containers from disk, newest first.
+func (s *State) kept(wanted func(box sandbox, id string) bool) iter.Seq[record.Container] {
 	return func(yield func(record.Container) bool) {
 		for _, principal := range slices.Backward(sortedKeys(s.sandboxes)) { // visit principal "" last, because it has the oldest records
 			for _, box := range slices.Backward(s.sandboxes[principal]) {
 				id := strings.TrimPrefix(box.key, record.ContainerKey(""))
-				if box.owner != owner || !wanted(id) {
+				if !wanted(box, id) {
 					continue
 				}
 				read, _ := record.Read(map[string][]byte{box.key: s.readRecord(box.key)}) // a record that was just deleted is skipped below
-				if c, found := read.Containers[id]; found && c.Framework == framework && c.Executor == executor && !yield(c) {
+				if c, found := read.Containers[id]; found && !yield(c) {
 					return
 				}
 			}
@@ -35,8 +36,25 @@ func (s *State) kept(framework, executor string, wanted func(id string) bool) it
 // KeptExecutors yields an executor's ended runs whose sandboxes still exist, newest first. Unlike completed executors,
 // these runs survive an agent restart. Only the sandbox and the fields that policies need are set.
 func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, *Executor] {
+	owner := ownerHash(framework, executor)
 	return func(yield func(*Framework, *Executor) bool) {
-		for c := range s.kept(framework, executor, func(id string) bool { return !strings.Contains(id, ".") }) {
+		for f, x := range s.keptExecutors(func(box sandbox) bool { return box.owner == owner }) {
+			if x.Framework == framework && x.ID == executor && !yield(f, x) {
+				return
+			}
+		}
+	}
+}
+
+// KeptExecutorsLike is like KeptExecutors, for the executors of all frameworks whose IDs begin with prefix.
+func (s *State) KeptExecutorsLike(prefix string) iter.Seq2[*Framework, *Executor] {
+	folder := filepath.Join("executors", prefix)
+	return s.keptExecutors(func(box sandbox) bool { return strings.HasPrefix(box.rest, folder) })
+}
+
+func (s *State) keptExecutors(wanted func(sandbox) bool) iter.Seq2[*Framework, *Executor] {
+	return func(yield func(*Framework, *Executor) bool) {
+		for c := range s.kept(func(box sandbox, id string) bool { return wanted(box) && !strings.Contains(id, ".") }) {
 			labels, err := decode[mesos.Labels]("labels of executor", c.Executor, c.Labels)
 			if err != nil || len(c.FrameworkInfo) == 0 { // without these fields, policies can't decide who may read the sandbox
 				continue
@@ -54,9 +72,19 @@ func (s *State) KeptExecutors(framework, executor string) iter.Seq2[*Framework, 
 
 // KeptTasks returns an executor's ended tasks whose own sandboxes still exist, oldest first. Only the IDs and the sandbox are set.
 func (s *State) KeptTasks(x *Executor) (tasks []*Task) {
-	for c := range s.kept(x.Framework, x.ID, func(id string) bool { return strings.HasPrefix(id, x.Container+".") }) {
+	owner, parent := ownerHash(x.Framework, x.ID), x.Container+"."
+	for c := range s.kept(func(box sandbox, id string) bool { return box.owner == owner && strings.HasPrefix(id, parent) }) {
 		tasks = append(tasks, &Task{ID: c.Task, Container: c.ID, Directory: c.Directory})
 	}
 	slices.Reverse(tasks)
 	return tasks
+}
+
+// KeptFor returns for how long a principal's sandboxes are kept now. It's less than GCDelay if the principal has too many.
+func (s *State) KeptFor(principal string) time.Duration {
+	queue := s.sandboxes[principal]
+	if len(queue) == 0 || len(queue) < s.maxSandboxes {
+		return s.GCDelay
+	}
+	return min(s.GCDelay, queue[len(queue)-1].ended-queue[0].ended)
 }

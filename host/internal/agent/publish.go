@@ -46,7 +46,7 @@ type frameworkView struct {
 func (v *view) init(cfg Config, started time.Time) {
 	v.fixed = State{
 		Instance: cfg.Instance, Version: cfg.Version, Address: cfg.Address, Capabilities: cfg.Capabilities,
-		TaskUser: cfg.TaskUser, Started: started, readRecord: cfg.ReadRecord,
+		TaskUser: cfg.TaskUser, Started: started, readRecord: cfg.ReadRecord, maxSandboxes: cfg.MaxSandboxes,
 	}
 	v.maxAge = cfg.GCDelay
 	v.frameworks = iradix.New[*Framework]()

@@ -58,12 +58,13 @@ type State struct {
 	// ShuttingDown is true once the agent is shutting down. It accepts no tasks then.
 	ShuttingDown bool
 
-	frameworks *iradix.Tree[*Framework]
-	completed  []*Framework
-	operations *iradix.Tree[*record.Operation]
-	sandboxes  map[string][]sandbox
-	readRecord func(key string) []byte
-	counts     counts
+	frameworks   *iradix.Tree[*Framework]
+	completed    []*Framework
+	operations   *iradix.Tree[*record.Operation]
+	sandboxes    map[string][]sandbox
+	readRecord   func(key string) []byte
+	maxSandboxes int
+	counts       counts
 }
 
 // Frameworks yields the frameworks that have tasks on this agent, sorted by id. A task counts until its last update is

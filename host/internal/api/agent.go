@@ -26,6 +26,8 @@ type AgentConfig struct {
 	Feed *agentapi.Feed
 	// Calls is shared with the executor API. It may be nil.
 	Calls *endpoint.Calls
+	// MaxOutputFiles is how many rotated files of a stream are kept.
+	MaxOutputFiles int
 	// Steps is nil on a machine that was set up by hand.
 	Steps *agentapi.Steps
 }
@@ -44,7 +46,7 @@ func NewAgent(c AgentConfig) http.Handler {
 	mux.Handle(agentapi.New(agentapi.Config{
 		Feed: c.Feed, Subscribers: events.NewSubscribers(events.DefaultMost, c.Gate, c.Log),
 		Agent: c.Agent, Control: c.Control, Calls: cmp.Or(c.Calls, endpoint.NewCalls()), About: daemon,
-		Providers: c.Providers, Steps: c.Steps, Log: c.Log,
+		Providers: c.Providers, Steps: c.Steps, Log: c.Log, MaxOutputFiles: c.MaxOutputFiles,
 	}).Routes()...)
 	mux.Handle(c.Extra...)
 	mux.Handle(endpoint.Route{Path: "/help", Handler: daemon.Help(mux)})

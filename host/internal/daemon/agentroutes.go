@@ -44,7 +44,7 @@ func (a *agentDaemon) routes() (http.Handler, error) {
 			Extra: append(plugins.Routes(), plugins.VersionRoute(agentapi.Guard(a, a.control)), a.executorRoute()),
 			Log:   a.Log, LogFile: a.logs.File, Level: &a.logs.Level,
 		},
-		Agent: a, Feed: &a.feed, Providers: a.providers, Steps: steps,
+		Agent: a, Feed: &a.feed, Providers: a.providers, Steps: steps, MaxOutputFiles: a.conf.MaxOutputFiles,
 	}), nil
 }
 

@@ -56,7 +56,7 @@ func (l *Logger) Write(ctx context.Context, r logger.WriteRequest) error {
 	for data := at.unseen(r.Offset, r.Data); len(data) > 0; {
 		next := at
 		lines, rest := next.advance(data, limit)
-		b := batch{r.Container, r.Stream, lines, at.nextTime()}
+		b := batch{r.Container, r.Stream, lines, at.nextTime(), r.Times}
 		switch err := next.saveAfter(file, func() error { return l.send(ctx, b) }); {
 		case errors.Is(err, errTooLarge):
 			limit = len(lines) / 2
@@ -79,7 +79,7 @@ func (l *Logger) Close(ctx context.Context, r logger.CloseRequest) error {
 			return err
 		}
 		if len(at.Unsent) > 0 {
-			b := batch{r.Container, stream, []string{string(at.Unsent)}, at.nextTime()}
+			b := batch{r.Container, stream, []line{{text: string(at.Unsent)}}, at.nextTime(), nil}
 			if err := l.send(ctx, b); err != nil {
 				at.saveTried(file, b.time)
 				return err

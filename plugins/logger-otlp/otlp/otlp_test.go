@@ -216,6 +216,24 @@ func TestRepeatedLinesKeepTheirTimes(t *testing.T) {
 	}
 }
 
+func TestLinesHaveTheTimesAtWhichTheyWerePrinted(t *testing.T) {
+	t.Parallel()
+	r := &receiver{}
+	first, second := time.Unix(1000, 0), time.Unix(2000, 0)
+	request := piece(100, "one\r\ntwo\nthree\n")
+	request.Times = []logger.Time{{Offset: 100, Printed: first}, {Offset: 109, Printed: second}}
+	if err := start(t, t.TempDir(), r.serve(t)).Write(t.Context(), request); err != nil {
+		t.Fatal(err)
+	}
+	var got []uint64
+	for _, record := range r.records() {
+		got = append(got, record.GetTimeUnixNano())
+	}
+	if want := []uint64{1000e9, 1000e9 + 5, 2000e9}; !slices.Equal(got, want) {
+		t.Errorf("got the times %v, want %v", got, want)
+	}
+}
+
 func TestOmitInstanceID(t *testing.T) {
 	t.Parallel()
 	for _, omit := range []bool{false, true} {

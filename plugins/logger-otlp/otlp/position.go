@@ -89,19 +89,19 @@ func (p *position) unseen(offset int64, data []byte) []byte {
 }
 
 // advance returns up to limit lines from the start of data for the next request, and moves the position past them.
-func (p *position) advance(data []byte, limit int) (lines []string, rest []byte) {
+func (p *position) advance(data []byte, limit int) (lines []line, rest []byte) {
 	p.Tried = time.Time{}
-	text := slices.Concat(p.Unsent, data)
+	text, end := slices.Concat(p.Unsent, data), p.Offset+int64(len(data))
 	for len(lines) < limit {
-		line, after, complete := cutLine(text)
+		first, after, complete := cutLine(text)
 		if !complete {
-			p.Offset, p.Unsent = p.Offset+int64(len(data)), text
+			p.Offset, p.Unsent = end, text
 			return lines, nil
 		}
-		lines, text = append(lines, string(line)), after
+		lines, text = append(lines, line{string(first), end - int64(len(text))}), after
 	}
 	// The first line included all of Unsent, because Unsent never holds a complete line. So text is now a suffix of data.
-	p.Offset, p.Unsent = p.Offset+int64(len(data)-len(text)), nil
+	p.Offset, p.Unsent = end-int64(len(text)), nil
 	return lines, text
 }
 

@@ -3,6 +3,7 @@ package otlp
 import (
 	"cmp"
 	"context"
+	"sort"
 	"strings"
 	"time"
 
@@ -18,8 +19,25 @@ import (
 type batch struct {
 	container logger.Container
 	stream    string
-	lines     []string
-	time      time.Time // the first line's timestamp
+	lines     []line
+	time      time.Time // when the lines were first sent
+	printed   []logger.Time
+}
+
+type line struct {
+	text   string
+	offset int64 // in the stream
+}
+
+// timeOf returns a line's timestamp. Log stores sort by time, and some drop identical lines with the same time, so each byte after a
+// recorded time adds 1 ns. It reports false if the time isn't known.
+func (b batch) timeOf(l line) (_ time.Time, known bool) {
+	if len(b.printed) == 0 {
+		return time.Time{}, false
+	}
+	later := sort.Search(len(b.printed), func(n int) bool { return b.printed[n].Offset > l.offset })
+	mark := b.printed[max(later-1, 0)]
+	return mark.Printed.Add(time.Duration(l.offset - mark.Offset)), true
 }
 
 // records turns lines into log records. It creates a LoggerProvider each time, because nothing else can set a record's Resource.
@@ -28,10 +46,14 @@ func (l *Logger) records(ctx context.Context, b batch) []sdklog.Record {
 	out := sdklog.NewLoggerProvider(sdklog.WithResource(l.source(b.container)), sdklog.WithProcessor(made)).Logger("mezzo")
 	for n, line := range b.lines {
 		var r log.Record
-		at := b.time.Add(time.Duration(n)) // add 1 ns per line: log stores sort by time, and some drop identical lines with the same time
+		observed := b.time.Add(time.Duration(n))
+		at, known := b.timeOf(line)
+		if !known || l.omitInstanceID && observed.Sub(at) > maxTimeAge { // other instances may have sent newer lines to the same stream
+			at = observed
+		}
 		r.SetTimestamp(at)
-		r.SetObservedTimestamp(at)
-		r.SetBody(attribute.StringValue(strings.ToValidUTF8(line, "\uFFFD"))) // the protocol allows only UTF-8
+		r.SetObservedTimestamp(observed)
+		r.SetBody(attribute.StringValue(strings.ToValidUTF8(line.text, "\uFFFD"))) // the protocol allows only UTF-8
 		r.AddAttributes(attribute.String("log.iostream", b.stream))
 		out.Emit(ctx, r)
 	}

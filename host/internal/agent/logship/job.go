@@ -72,7 +72,7 @@ func (j *job) turn(ctx context.Context) (more bool, err error) {
 		p, err := at.read(j.Sandbox, buffer[:])
 		if err == nil && len(p.data) > 0 {
 			err = j.withLabels(func(r record) error {
-				return j.to.Write(ctx, logger.WriteRequest{Container: r.Container, Stream: at.Stream, Offset: at.Sent, Data: p.data})
+				return j.to.Write(ctx, logger.WriteRequest{Container: r.Container, Stream: at.Stream, Offset: at.Sent, Data: p.data, Times: p.times})
 			})
 		}
 		if err != nil {

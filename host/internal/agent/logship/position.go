@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/internal/sys/plainfile"
+	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
 // position says how far a stream has been sent.
@@ -33,9 +34,10 @@ type fileID struct {
 
 // piece is some output, and the position after it. gap is set if output before it may be lost.
 type piece struct {
-	data []byte
-	next position
-	gap  bool
+	data  []byte
+	next  position
+	gap   bool
+	times []logger.Time
 }
 
 // read returns the output at a position. It has no data if there's nothing new.
@@ -57,10 +59,10 @@ func (p position) read(sandbox string, buffer []byte) (piece, error) {
 		}
 		data, err := p.advance(f, buffer)
 		if err != nil || len(data) > 0 {
-			return piece{data, p, gap}, err
+			return piece{data, p, gap, p.timesOf(f.File, int64(len(data)))}, err
 		}
 	}
-	return piece{nil, p, gap}, nil
+	return piece{next: p, gap: gap}, nil
 }
 
 // advance fills the buffer from the position's file. It skips holes, of which a task could make terabytes at no cost. It reads a sparse

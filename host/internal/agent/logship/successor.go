@@ -6,8 +6,8 @@ import (
 )
 
 // Successor opens the file that rotation has started after current, or the oldest one if current is nil or gone. path is that of
-// the newest. It returns nil if there is no such file, or it can't be opened now.
-func Successor(path string, current *os.File) (next *os.File) {
+// the newest. It returns nil if there is no such file.
+func Successor(path string, current *os.File) (next *os.File, err error) {
 	var id fileID
 	if current != nil {
 		found, _ := describe(current)
@@ -21,5 +21,5 @@ func Successor(path string, current *os.File) (next *os.File) {
 			_ = f.Close() // nothing was written
 		}
 	}
-	return next
+	return next, err
 }

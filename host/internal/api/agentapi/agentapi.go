@@ -64,6 +64,8 @@ type Config struct {
 	// About describes the daemon.
 	About *about.Daemon
 	Log   *slog.Logger
+	// MaxOutputFiles is how many rotated files of a stream are kept.
+	MaxOutputFiles int
 	// Steps is nil on a machine that was set up by hand.
 	Steps *Steps
 }

@@ -63,6 +63,7 @@ func (e *Endpoints) table() []call {
 		{kind: agent.Call_LIST_FILES, class: admit.Reads, needs: "list_files", path: "/files/browse", write: e.listFiles, older: e.browse},
 		{kind: agent.Call_READ_FILE, class: admit.Reads, needs: "read_file", path: "/files/read", fill: e.readFile, older: e.files().Read},
 		{path: "/files/download", older: e.files().Download},
+		{path: "/files/search", older: e.search},
 		{path: "/files/debug", older: e.debug},
 		{kind: agent.Call_PRUNE_IMAGES, class: admit.Changes, write: e.pruneImages},
 	}

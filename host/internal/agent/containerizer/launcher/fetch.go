@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/fetcher"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memory"
 	"github.com/mezzo-cluster/mezzo/internal/sys/trash"
 )
@@ -31,7 +32,7 @@ type fetchError struct{ error }
 // Unwrap returns the error without the mark.
 func (e *fetchError) Unwrap() error { return e.error }
 
-// fetch brings the URIs into the sandbox and logs its progress to the sandbox's stderr.
+// fetch brings the URIs into the sandbox and logs its progress there.
 func (l *Launcher) fetch(ctx context.Context, c *container, plan *merged) error {
 	if len(c.spec.URIs) > 0 {
 		c.wait("URIs, to be fetched")
@@ -52,6 +53,15 @@ func (l *Launcher) fetch(ctx context.Context, c *container, plan *merged) error 
 func (l *Launcher) runFetch(ctx context.Context, c *container, plan *merged) error {
 	if err := checkURIText(c.spec.URIs); err != nil {
 		return err
+	}
+	plan.fetchLog = plan.stderr
+	if c.spec.Labels[team.JobLabel] != "" { // a job's streams have only what its program prints
+		log, err := openOutput(filepath.Join(c.spec.Sandbox, ".fetch.log"), plan.owner)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = log.Close() }() // only mezzo-fetch writes to it
+		plan.fetchLog = log
 	}
 	again := false
 	return l.withSpareMemory(ctx, c, func(ctx context.Context, limits fetchLimits) error {
@@ -149,8 +159,8 @@ func (l *Launcher) sendJob(ctx context.Context, c *container, plan *merged, limi
 	if plan.owner == nil && c.spec.Image != nil && l.config.Namespaces { // root in an image can't see the machine's files
 		job.Config.FilesAs = l.config.Privileges.FirstID
 	}
-	job.Sandboxes, job.LogFD, job.View = l.config.Sandboxes, inherited(plan.stderr, 0), plan.view
-	args, files := []string{"mezzo-fetch", l.config.Instance + "/" + c.id}, append([]*os.File{plan.stderr}, open...)
+	job.Sandboxes, job.LogFD, job.View = l.config.Sandboxes, inherited(plan.fetchLog, 0), plan.view
+	args, files := []string{"mezzo-fetch", l.config.Instance + "/" + c.id}, append([]*os.File{plan.fetchLog}, open...)
 	return l.talkInTime(ctx, args, fetchEnv, limits, files, func(socket io.ReadWriter) error { return runJob(socket, job) })
 }
 

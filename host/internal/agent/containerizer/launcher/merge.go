@@ -57,6 +57,7 @@ type merged struct {
 	home           string         // the user's; empty for the sandbox
 	trust          containerizer.Trust
 	stdout, stderr *os.File
+	fetchLog       *os.File // set while the URIs are being fetched
 }
 
 type request struct{ isolator, value string }

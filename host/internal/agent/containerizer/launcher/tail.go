@@ -92,7 +92,7 @@ func (t *tail) read(b []byte) (int, error) {
 		_, _ = t.file.Seek(0, io.SeekStart)
 		return t.file.Read(b)
 	}
-	next := logship.Successor(t.path, t.file)
+	next, _ := logship.Successor(t.path, t.file) // after an error, the next read tries again
 	if next == nil {
 		return 0, io.EOF
 	}
