@@ -22,7 +22,7 @@ const movedService = `job "site" {
 }
 `
 
-// The test follows docs/move-to-shared.md on a cluster that's configured with local files. The service's task must keep running.
+// The test follows docs/manual-shared.md on a cluster that's configured with local files. The service's task must keep running.
 func TestMoveToSharedGuide(t *testing.T) {
 	t.Parallel()
 	c, dir, alice := newPushSite(t), t.TempDir(), cluster.Login{Principal: "alice", Secret: "alices-secret"}
@@ -98,7 +98,7 @@ func TestMoveToSharedGuide(t *testing.T) {
 // blocksOfMoveGuide returns the guide's code by its language, with dir in place of /etc/mezzo.
 func blocksOfMoveGuide(t *testing.T, dir string) map[string][]string {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/move-to-shared.md"))
+	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/manual-shared.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -188,7 +188,7 @@ func followShipping(t *testing.T, c *cluster.Cluster, dir, guide, heading string
 	}
 }
 
-// The commands for publishing, installing and copying in docs/plugins.md and docs/extensions.md work.
+// The commands for publishing, installing and copying in docs/plugins.md, docs/manual-settings.md and docs/extensions.md work.
 func TestShippingGuide(t *testing.T) {
 	t.Parallel()
 	c, dir := cluster.Start(t, cluster.Site{}), t.TempDir()
@@ -196,7 +196,7 @@ func TestShippingGuide(t *testing.T) {
 	c.Script(t, dir, fmt.Sprintf("mkdir dist; cp %s/hook-site dist/own; cp %s dist/riscv64", cluster.Suite.Bin, riscvVersion(t, "0.1.0")))
 	followShipping(t, c, dir, "docs/plugins.md", "Ship a plugin", hosts...)
 	key := strings.Split(fileText(t, filepath.Join(dir, "acme.pub")), "\n")[1]
-	followShipping(t, c, dir, "docs/extensions.md", "Install from a source", append(hosts, "RW...", key)...)
+	followShipping(t, c, dir, "docs/manual-settings.md", "Install a plugin from a source", append(hosts, "RW...", key)...)
 	if now := ready(t, c.Agents[0].Address, "hook", 0); now.Version != "0.1.0" {
 		t.Errorf("%+v", now)
 	}

@@ -132,7 +132,7 @@ func TestFirstExamplesLoad(t *testing.T) {
 		check(os.WriteFile(path, []byte(hclExample.FindStringSubmatch(read(page))[1]), 0o600))
 		return path
 	}
-	if _, err := hosttest.LoadUnlockedConfig(first("docs/configure.md")); err != nil {
+	if _, err := hosttest.LoadUnlockedConfig(first("docs/manual-settings.md")); err != nil {
 		t.Error(err)
 	}
 	if _, err := must(jobfile.Open(first(filepath.Join(pagesDir, "job-file.md")))).Jobs(nil); err != nil {

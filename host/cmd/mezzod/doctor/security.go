@@ -109,7 +109,7 @@ func checkPolicies(c Cluster) []Finding {
 		return []Finding{failure("", problem, list(without))}
 	}
 	if uses := c.Master.plugin("authorizer", "").Policies; uses == nil || !uses.Shared || c.Policies.Files == nil {
-		return []Finding{warning("", "the policies are each machine's own, so check them yourself; see docs/move-to-shared.md")}
+		return []Finding{warning("", "the policies are each machine's own, so check them yourself; see docs/manual-shared.md")}
 	}
 	return checkShipped(c.Policies)
 }

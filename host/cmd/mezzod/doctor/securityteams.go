@@ -47,7 +47,7 @@ func riskyRights() []right {
 
 func checkTeams(c Cluster) (found []Finding) {
 	if len(c.Teams.Teams) == 0 {
-		return []Finding{warning("", "the cluster has no shared teams, so check their rights yourself; see docs/move-to-shared.md")}
+		return []Finding{warning("", "the cluster has no shared teams, so check their rights yourself; see docs/manual-shared.md")}
 	}
 	teams := tenants(c.Teams)
 	having := func(has func(team.Team) bool) []string {
