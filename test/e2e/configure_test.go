@@ -14,7 +14,7 @@ import (
 
 func TestConfigurationGuide(t *testing.T) {
 	t.Parallel()
-	new(cluster.Cluster).FollowTutorial(t, "configure.md", []string{"Variables", "Override settings on one machine"})
+	new(cluster.Cluster).FollowTutorial(t, "reference/configuration.md", []string{"Variables", "Override settings on one machine"})
 }
 
 // On every reload, a master sets its variables from its flags again, and rereads the --var-file.

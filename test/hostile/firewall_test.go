@@ -16,9 +16,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// The firewall rules in docs/security.md hold back a user who floods a daemon's port, and nobody else.
+// The firewall rules in docs/reference/limits.md hold back a user who floods a daemon's port, and nobody else.
 func TestFirewallRules(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "security.md"))
+	page, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "reference", "limits.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,6 @@
 // Package nemesis is the game day. It sets up four machines with `mezzo cluster init` and `join`, runs two teams' applications on them,
-// and breaks them at random while clients work. docs/guarantees.md lists the rules that must hold, and the faults.
+// and breaks them at random while clients work. docs/guarantees.md lists the rules that must hold, and docs/design/game-day.md
+// the faults.
 //
 // A seed decides the faults, their targets and their lengths. The timing of the processes differs from run to run.
 //
