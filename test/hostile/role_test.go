@@ -88,10 +88,10 @@ func TestRoleBelowAnotherTeams(t *testing.T) {
 	}
 }
 
-// The guide has a rule that lets teams divide their roles. It must not let them change anything that affects another team's offers.
+// The manual has a rule that lets teams divide their roles. It must not let them change anything that affects another team's offers.
 func TestTeamsDivideTheirRoles(t *testing.T) {
 	t.Parallel()
-	guide, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "quota.md"))
+	guide, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs", "reference", "allocation.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
