@@ -71,7 +71,8 @@ func TestPartsGoOnWhereTheyStopped(t *testing.T) {
 	c := newToyCheckout(t)
 	c.expect(toyRun{env: "FAIL=b KILL=d", parts: "a b c d", runs: "a b c d", fails: true})
 	out := c.expect(toyRun{env: "FAIL=b", parts: "a b c d", runs: "b d", fails: true})
-	summary := `a +10\.\d min  passed earlier\nb +10\.\d min  FAILED\nc +10\.\d min  passed earlier\nd +10\.\d min  passed\ntogether +40\.\d min`
+	summary := `a +10\.\d min  passed earlier\nb +10\.\d min  FAILED\nc +10\.\d min  passed earlier\n` +
+		`d +10\.\d min  passed\ntogether +40\.\d min`
 	if !regexp.MustCompile(summary).MatchString(out) {
 		t.Errorf("the summary doesn't have each part with its minutes and its result:\n%s", out)
 	}
