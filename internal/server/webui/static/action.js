@@ -2,14 +2,15 @@
 import { html, useLayoutEffect, useRef, useState } from './html.js';
 import { Notice } from './parts.js';
 
-export function Dialog({ label, onClose, children }) {
+// Dialog closes on Escape or a click beside it, unless it's pinned.
+export function Dialog({ label, onClose, pinned, children }) {
   const dialog = useRef();
   useLayoutEffect(() => {
     const opener = document.activeElement;
     dialog.current.showModal();
     return () => setTimeout(() => document.activeElement === document.body && opener.focus());
   }, []);
-  return html`<dialog ref=${dialog} aria-label=${label} onClose=${onClose} closedby="any">${children}</dialog>`;
+  return html`<dialog ref=${dialog} aria-label=${label} onClose=${onClose} closedby=${pinned ? 'none' : 'any'}>${children}</dialog>`;
 }
 
 // Action is a button that asks before it calls run. Its children say what will happen.
@@ -22,19 +23,20 @@ export function Action({ label, may, ...rest }) {
   </div>`;
 }
 
-// Confirm asks a question, and stays open with the error if run fails.
+// Confirm asks a question. It stays open if run fails, or if the result has a list of warnings.
 export function Confirm({ label, question, run, close, children }) {
-  const [{ busy, error }, set] = useState({});
-  const confirm = () => {
+  const [{ busy, error, warnings }, set] = useState({});
+  const confirm = event => {
+    event.preventDefault();
     set({ busy: true });
-    run().then(close, error => set({ error }));
+    run().then(result => result?.warnings?.length ? set({ warnings: result.warnings }) : close(), error => set({ error }));
   };
-  return html`<${Dialog} label=${question} onClose=${close}><div class="confirm">
-    <h2>${question}</h2><p>${children}</p>
-    <div role="alert">${error && html`<${Notice}>${error.message}<//>`}</div>
+  return html`<${Dialog} label=${question} onClose=${close} pinned=${busy}><form class="confirm" onSubmit=${confirm}>
+    <h2>${question}</h2><p>${warnings ? 'Done. Please note:' : children}</p>
+    <div role="alert">${error && html`<${Notice}>${error.message}<//>`}${warnings?.map(text => html`<${Notice} tone="warn">${text}<//>`)}</div>
     <div class="actions">
-      <button class="button" onClick=${close}>Cancel</button>
-      <button class="button danger" disabled=${busy} onClick=${confirm}>${busy ? 'Working…' : label}</button>
+      <button type="button" class="button" onClick=${close}>${warnings ? 'Close' : 'Cancel'}</button>
+      ${!warnings && html`<button class="button danger" disabled=${busy}>${busy ? 'Working…' : label}</button>`}
     </div>
-  </div><//>`;
+  </form><//>`;
 }

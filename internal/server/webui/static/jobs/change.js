@@ -1,10 +1,14 @@
 // Changes of a job. Each is made from what the page showed when it asked, and is refused if the job has a newer version by then.
-import { count } from '../format.js';
+import { capital, count } from '../format.js';
 import { html } from '../html.js';
 import { pathOf, send } from './data.js';
-import { isBatch, isDeploying } from './status.js';
+import { brief, isActive, isBatch, isDeploying, lastRun } from './status.js';
 
 const submit = ({ number, spec }, fields) => send('/v1/jobs', {}, { expect: { [spec.name]: number }, ...fields });
+
+// othersRun warns if a change would end a run that somebody else has started.
+const othersRun = job => isBatch(job) && isActive(lastRun(job).phase) && job.owner && !job.mine
+  && html` <b>${brief(job.owner)} has started this job, and its run hasn't ended.</b>`;
 
 export function scale(job, current) {
   const { spec } = current;
@@ -25,14 +29,18 @@ export function scale(job, current) {
 export function restart(job, current) {
   const run = () => submit(current, { jobs: [current.spec], restart: true });
   const change = 'restart';
-  if (isBatch(job)) return { change, label: 'Run now', question: `Run ${job.name} now?`, run, children: 'This starts a new run, and stops one that is under way.' };
+  if (isBatch(job)) {
+    const children = html`This starts a new run, and stops one that is under way.${othersRun(job)}`;
+    return { change, label: 'Run now', question: `Run ${job.name} now?`, run, children };
+  }
   if (job.stopped) return { change, label: 'Start', question: `Start ${job.name}?`, run, children: `It runs with the settings of version ${current.number}.` };
   return { change, label: 'Restart', question: `Restart ${job.name}?`, run, children: `This replaces ${count(job.wanted, 'instance')}, as an update does.` };
 }
 
 export const stop = (job, current) => ({
   change: 'stop', label: 'Stop', question: `Stop ${job.name}?`, run: () => submit(current, { stop: [job.name] }),
-  children: `This ends ${count(job.instances?.length ?? 0, 'instance')}, and no more are started. The job keeps its versions and volumes, so you can run it again.`,
+  children: html`This ends ${count(job.instances?.length ?? 0, 'instance')}, and no more are started. The job keeps its versions and volumes,
+    ${' '}so you can run it again.${othersRun(job)}`,
 });
 
 export const promote = job => ({
@@ -42,6 +50,10 @@ export const promote = job => ({
 
 export const rollBack = (job, version) => ({
   change: 'rollback', label: 'Roll back', question: `Roll ${job.name} back to version ${version}?`,
-  children: `Its settings and secrets become version ${job.version + 1}. ${isDeploying(job) ? 'This ends the deployment that is under way.' : ''}`,
-  run: () => send(pathOf('rollback', job.name), { version, expect: job.version }),
+  children: `Its settings become version ${job.version + 1}. Secrets keep their current values, unless the two versions differ in nothing else.
+    ${isDeploying(job) ? 'This ends the deployment that is under way.' : ''}`,
+  async run() {
+    const { note } = await (await send(pathOf('rollback', job.name), { version, expect: job.version })).json();
+    return { warnings: note ? [`${capital(note)}.`] : [] };
+  },
 });

@@ -49,6 +49,8 @@ function Problems({ job, session }) {
     ${logs && !failed && html`<${Notice} tone="warn"><b>An instance failed</b> ${when(failure.since)}: ${brief(failure.message)} ${logs}<//>`}`;
 }
 
+const lastFailure = ({ last_failure: f }) => f && html`${when(f.since)}${f.replaced > 0 && ` (attempt ${f.replaced + 1})`}`;
+
 function Progress({ job, spec }) {
   const { done, of, word } = progressOf(job);
   const run = lastRun(job);
@@ -69,8 +71,8 @@ function Progress({ job, spec }) {
       'Next run': job.next_run && new Date(job.next_run).toLocaleString(),
     } : {
       Serving: count(job.serving, 'instance'), 'Old versions': job.old && `${count(job.old, 'instance')}, ${number(job.old_serving ?? 0)} still serving`,
-      Strategy: spec?.update.strategy, Failures: d.failures, 'Stable version': job.stable,
-      [isDeploying(job) ? 'Last progress' : 'Deployed']: when(d.progress), Message: d.phase !== 'failed' && brief(d.message),
+      Strategy: spec?.update.strategy, 'Last failure': lastFailure(job), 'Stable version': job.stable,
+      [d.phase === 'succeeded' ? 'Deployed' : 'Last progress']: when(d.progress), Message: d.phase !== 'failed' && brief(d.message),
       Next: d.phase === 'paused' && 'Promote the new version, or roll it back.',
     }} />
   <//>`;
@@ -190,7 +192,7 @@ function Known({ job, tab, session, params }) {
     ${shown === 'logs' && html`<${Logs} name=${job.name} params=${params} />`}
     ${shown === 'runs' && html`<${Runs} job=${job} />`}
     ${shown === 'file' && html`<${File} job=${job} />`}
-    ${shown === 'versions' && (history ? html`<${Versions} job=${job} history=${history} ask=${ask} />` : html`<${Waiting} error=${error} />`)}
+    ${shown === 'versions' && (history ? html`<${Versions} job=${job} history=${history} ask=${ask} refusal=${refusals?.rollback} />` : html`<${Waiting} error=${error} />`)}
     ${asking && html`<${Confirm} key="confirm" ...${asking} close=${() => ask()} />`}`;
 }
 

@@ -18,11 +18,12 @@ function Settings({ spec }) {
   return html`<details onToggle=${e => set(e.target.open)}><summary>All settings</summary>${open && html`<pre>${JSON.stringify(spec, null, 2)}</pre>`}</details>`;
 }
 
-function Version({ job, version: { number, time, author, reason, spec, changes = [] }, before, ask }) {
+function Version({ job, version: { number, time, author, reason, spec, changes = [] }, before, ask, refusal }) {
   const marks = html`${number === job.version && html`<span class="state busy">Current</span>`} ${number === job.stable && html`<span class="state good">Stable</span>`}`;
   const digests = digestsOf([spec, ...spec.task.containers ?? []].map(({ task }) => [task.image, task.image_digest]));
   return html`<${Card} title=${html`Version ${number} ${marks}`}
-    more=${number < job.version && html`<button class="button" onClick=${() => ask(rollBack(job, number))}>Roll back to ${number}</button>`}>
+    more=${number < job.version && html`<button class="button" title=${refusal} disabled=${Boolean(refusal)}
+      onClick=${() => ask(rollBack(job, number))}>Roll back to ${number}</button>`}>
     <div class="version">
       <p>${capital(brief(reason))}${author && ` by ${brief(author)}`}, <${Ago} at=${time} />.
         ${before && (changes.length ? ` Compared with version ${before.number}:` : ` It has the same settings as version ${before.number}.`)}</p>

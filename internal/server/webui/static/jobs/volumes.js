@@ -32,7 +32,7 @@ const columns = [
   { title: 'Jobs', from: 'medium', cell: v => chips(v.jobs?.map(name => jobLink({ name }))) || '–' },
   { title: 'Machine', from: 'medium', cell: v => v.host },
   { title: 'Used', cell: v => html`<${Fullness} ...${v} />` },
-  { title: 'Last backup', from: 'medium', cell: lastBackup },
+  { title: 'Last backup', cell: lastBackup },
   { title: 'Message', kind: 'message', from: 'wide', cell: v => note(v.problem) },
 ];
 
