@@ -13,10 +13,12 @@ import (
 func TestLeaderChange(t *testing.T) {
 	t.Parallel()
 	key, masters := cluster.RaftKey(t, t.TempDir()), map[string]*cluster.Cluster{}
+	credentials := cluster.Write(t, t.TempDir(), "credentials", `{"credentials": [{"principal": "operator", "secret": "one"}]}`)
 	var first, last *cluster.Cluster
 	for range 3 {
 		raft := cluster.FreeAddress(t)
-		last = cluster.New(t, cluster.Site{NoAuthorizer: true, Master: fmt.Sprintf("raft_listen = %q\nraft_key_file = %q", raft, key)})
+		last = cluster.New(t, cluster.Site{NoAuthorizer: true, Operator: operator, Master: fmt.Sprintf(
+			"raft_listen = %q\nraft_key_file = %q\nauthentication \"basic\" { credentials_file = %q }", raft, key, credentials)})
 		if masters[last.Address] = last; first == nil {
 			first = last
 			must(t, outcome(first.Mezzo("master", "init", first.Dir+"/master.hcl")))
@@ -29,13 +31,21 @@ func TestLeaderChange(t *testing.T) {
 	}
 	p := startBrowser(t).open(t, "http://"+last.Address+"/#/overview?kept=1")
 	const atLeader = pageText + ".includes(`Leader ${location.host},`) && location.hash === '#/overview?kept=1'"
+	p.signIn(operator)
 	p.until(atLeader)
 	var old string
 	p.eval("location.host", &old)
+	stranger := p.b.open(t, "http://"+old+"/#/agents")
+	stranger.shows("Sign in to Mezzo")
 	masters[old].Master.Kill()
-	p.until(atLeader+" && location.host !== %q", old)
+	p.until("location.host !== %q", old)
+	p.signIn(operator)
+	p.until(atLeader)
 	masters[old].Master.Start() // so that it cleans up
 	cluster.Eventually(t, "the old leader is back", func() error { return masters[old].Get("/version", nil) })
+	stranger.until("location.host !== %q", old) // nobody has to sign in at a follower first
+	stranger.signIn(operator)
+	stranger.shows("No agents are registered")
 }
 
 func outcome(r cluster.Result) error {

@@ -1,7 +1,6 @@
 package auth
 
 import (
-	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"slices"
@@ -23,6 +22,7 @@ var ErrTooManySessions = errors.New("too many people are signed in; try again la
 // Sessions remembers who has signed in, in memory. It is safe for concurrent use.
 type Sessions struct {
 	lifetime time.Duration
+	onEnd    func(hash [sha256.Size]byte)
 
 	mu     sync.Mutex
 	byHash map[[sha256.Size]byte]*session // so that the time of a lookup says nothing about IDs
@@ -36,15 +36,16 @@ type session struct {
 	timer *time.Timer
 }
 
-// NewSessions returns Sessions that last for lifetime, unless the principal's credentials expire earlier.
-func NewSessions(lifetime time.Duration) *Sessions {
-	return &Sessions{lifetime: lifetime, byHash: map[[sha256.Size]byte]*session{}, byName: map[string][]*session{}}
+// NewSessions returns Sessions that last for lifetime, unless the principal's credentials expire earlier. When one ends, onEnd gets
+// the hash of its ID.
+func NewSessions(lifetime time.Duration, onEnd func(hash [sha256.Size]byte)) *Sessions {
+	return &Sessions{lifetime: lifetime, onEnd: onEnd, byHash: map[[sha256.Size]byte]*session{}, byName: map[string][]*session{}}
 }
 
-// Begin starts a session. It returns its secret ID, and the principal as Find will return it.
-func (s *Sessions) Begin(who Principal) (string, Principal, error) {
+// Begin starts a session with a secret ID. It returns the principal as Find will return it.
+func (s *Sessions) Begin(id string, who Principal) (Principal, error) {
 	if err := checkPrincipal(who); err != nil {
-		return "", Anonymous, err
+		return Anonymous, err
 	}
 	if latest := time.Now().Add(s.lifetime); who.Expires.IsZero() || latest.Before(who.Expires) {
 		who.Expires = latest
@@ -55,13 +56,13 @@ func (s *Sessions) Begin(who Principal) (string, Principal, error) {
 		s.end(own[0])
 	}
 	if len(s.byHash) >= maxSessions && !s.makeRoom() {
-		return "", Anonymous, ErrTooManySessions
+		return Anonymous, ErrTooManySessions
 	}
-	id, ended := rand.Text(), make(chan struct{})
+	ended := make(chan struct{})
 	who.Ended, who.Scheduler = ended, false // a scheduler proves itself in each request
 	one := &session{sha256.Sum256([]byte(id)), who, ended, time.AfterFunc(time.Until(who.Expires), func() { s.End(id) })}
 	s.byHash[one.hash], s.byName[who.Name] = one, append(s.byName[who.Name], one)
-	return id, who, nil
+	return who, nil
 }
 
 // makeRoom ends the oldest session of the principal that has the most, so that a few principals can't lock out all others. It
@@ -102,6 +103,7 @@ func (s *Sessions) End(id string) {
 func (s *Sessions) end(one *session) {
 	one.timer.Stop()
 	close(one.ended)
+	s.onEnd(one.hash)
 	delete(s.byHash, one.hash)
 	name := one.who.Name
 	if s.byName[name] = slices.DeleteFunc(s.byName[name], func(x *session) bool { return x == one }); len(s.byName[name]) == 0 {

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"net/http"
+	"path/filepath"
 	"slices"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api"
@@ -34,6 +35,10 @@ func (m *masterDaemon) routes() error {
 	m.authenticator.Store(&ways.Authenticator)
 	ways.Lifetime, ways.Audit = m.conf.SessionLifetime, m.audit
 	ways.Documents, ways.Leadership, ways.Realm = m.documents, m, masterapi.RealmWrite
+	ways.Dir = filepath.Join(m.conf.DataDir, "sessions")
+	if m.key != nil {
+		ways.Keys = slices.Concat(m.key.TicketSecrets()...)
+	}
 	signIn := signin.New(ways)
 	m.members = &members.API{
 		Leadership: m, Conf: m.conf, Store: m.store, Control: m.control, Audit: m.audit, Advertised: m.advertised, Leading: m.leading,

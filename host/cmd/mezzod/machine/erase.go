@@ -40,6 +40,7 @@ func (m *Machine) eraseKeys(r *record) error {
 	for _, dir := range []string{
 		m.tlsDir(), m.backupDir(), filepath.Join(m.dataDir(scheduler), "store"),
 		filepath.Join(m.dataDir(master), "registry"), filepath.Join(m.dataDir(master), "documents"),
+		filepath.Join(m.dataDir(master), "sessions"),
 	} {
 		entries, _ := dataIn(dir) // the folder may be missing. It stays, because it may be a link or a mount point
 		for _, e := range entries {

@@ -33,6 +33,8 @@ type Provider struct {
 	Name, Prefix string
 }
 
+func (p Provider) id() string { return p.Issuer + " " + p.Prefix }
+
 func startURL(provider int) string { return startPath + "?provider=" + strconv.Itoa(provider) }
 
 // callbackPathOf returns the path that a provider sends browsers back to. Each has its own, because only that shows which provider
@@ -127,7 +129,7 @@ func (a *API) callback(w http.ResponseWriter, r *http.Request) (string, error) {
 		return "", err
 	}
 	who.Expires = time.Time{} // like a password, this token proves only who is signing in now
-	_, err = a.begin(w, r, who.WithPrefix(p.Prefix))
+	_, err = a.begin(w, r, savedSession{Who: who.WithPrefix(p.Prefix), Provider: p.id()})
 	return local(kept.Get("next")), err
 }
 

@@ -5,9 +5,13 @@
 package signin
 
 import (
+	"crypto/rand"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"net/http"
+	"os"
+	"sync"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
@@ -16,6 +20,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 	checker "github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
+	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
 // Config says how people can sign in.
@@ -34,16 +39,25 @@ type Config struct {
 	Leadership endpoint.Leadership
 	// Realm is that of requests that change something.
 	Realm string
+	// Dir is the folder in which sessions survive a restart, as long as the cluster's Keys stay the same.
+	Dir  string
+	Keys []byte
 }
 
 // API serves the endpoints. It's also an auth.Authenticator that accepts their cookies, besides other credentials.
 type API struct {
 	config   Config
 	sessions *auth.Sessions
+	resuming sync.Mutex // keeps a session from being resumed twice, or while it ends
 }
 
-// New returns an API without sessions.
-func New(c Config) *API { return &API{c, auth.NewSessions(c.Lifetime)} }
+// New returns an API with the sessions in c.Dir.
+func New(c Config) *API {
+	a := &API{config: c}
+	a.sessions = auth.NewSessions(c.Lifetime, func(hash [sha256.Size]byte) { _ = os.Remove(a.file(hash)) })
+	a.expireFiles()
+	return a
+}
 
 // Routes returns the endpoints. All but the one that changes a secret are open to everybody.
 func (a *API) Routes() []endpoint.Route {
@@ -62,6 +76,9 @@ func (a *API) Routes() []endpoint.Route {
 // Authenticate implements auth.Authenticator. An Authorization header takes precedence over the cookie.
 func (a *API) Authenticate(r *http.Request) (auth.Principal, error) {
 	if r.Header.Get("Authorization") == "" {
+		if err := a.resume(r, sessionCookie.get(r)); err != nil {
+			return auth.Anonymous, err
+		}
 		if who, ok := a.sessions.Find(sessionCookie.get(r)); ok && (who.Revoked == nil || !who.Revoked(r.Context())) {
 			if r.Context().Err() != nil { // a client must not be able to skip the check by hanging up
 				return auth.Anonymous, auth.ErrCantAuthenticate
@@ -83,8 +100,12 @@ func (a *API) session(w http.ResponseWriter, r *http.Request, _ auth.Principal) 
 	}
 	switch r.Method {
 	case http.MethodDelete:
+		_ = a.resume(r, sessionCookie.get(r)) // for the name in the audit log
 		a.end(r)
 		sessionCookie.remove(w, r)
+		if _, err := os.Stat(a.fileOf(sessionCookie.get(r))); err == nil {
+			return errors.New("end the session: the master can't delete its file")
+		}
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	case http.MethodPost:
@@ -100,7 +121,7 @@ func (a *API) session(w http.ResponseWriter, r *http.Request, _ auth.Principal) 
 func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
 	who, err := a.config.Authenticator.Authenticate(r)
 	if err == nil && !who.IsAnonymous() {
-		who, err = a.begin(w, r, who)
+		who, err = a.begin(w, r, savedSession{Who: who, Header: r.Header})
 	}
 	if errors.Is(err, auth.ErrTooManySessions) {
 		return endpoint.Unavailable(time.Minute, "%s", err)
@@ -116,12 +137,14 @@ func (a *API) signIn(w http.ResponseWriter, r *http.Request) error {
 }
 
 // begin replaces the browser's session with a new one.
-func (a *API) begin(w http.ResponseWriter, r *http.Request, who auth.Principal) (auth.Principal, error) {
+func (a *API) begin(w http.ResponseWriter, r *http.Request, s savedSession) (auth.Principal, error) {
 	a.end(r)
-	id, who, err := a.sessions.Begin(who)
+	id := rand.Text()
+	who, err := a.sessions.Begin(id, s.Who)
 	if err != nil {
 		return who, err
 	}
+	a.save(id, savedSession{who, s.Header, s.Provider})
 	sessionCookie.set(w, r, id, time.Until(who.Expires))
 	a.config.Audit.Record(r.Context(), auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "SIGN_IN", Object: "session"})
 	return who, nil
@@ -129,6 +152,11 @@ func (a *API) begin(w http.ResponseWriter, r *http.Request, who auth.Principal) 
 
 func (a *API) end(r *http.Request) {
 	id := sessionCookie.get(r)
+	if id != "" && os.Remove(a.fileOf(id)) == nil {
+		_ = atomicfile.SyncDir(a.config.Dir) // otherwise, a power loss could bring the session back
+	}
+	a.resuming.Lock()
+	defer a.resuming.Unlock()
 	if who, ok := a.sessions.Find(id); ok {
 		a.sessions.End(id)
 		a.config.Audit.Record(r.Context(), auth.Entry{Principal: who, Address: r.RemoteAddr, Action: "SIGN_OUT", Object: "session"})

@@ -17,7 +17,8 @@ func TestHangingUpDoesntSkipTheCheck(t *testing.T) {
 	a := New(Config{Authenticator: auth.Chain{}, Lifetime: time.Hour})
 	ctx, hangUp := context.WithCancel(t.Context())
 	defer hangUp()
-	id, _, err := a.sessions.Begin(auth.Principal{Name: "alice", Revoked: func(context.Context) bool { hangUp(); return false }})
+	const id = "secret"
+	_, err := a.sessions.Begin(id, auth.Principal{Name: "alice", Revoked: func(context.Context) bool { hangUp(); return false }})
 	if err != nil {
 		t.Fatal(err)
 	}

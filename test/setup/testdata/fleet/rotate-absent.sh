@@ -7,9 +7,15 @@ keep_word
 token=$(admin cluster token 2>/dev/null)
 admin cluster backup old.backup
 on 1 cat $dir/cluster.key >old.key
+# browse PATH ARGUMENTS prints the status of the master's answer to a browser.
+browse() { curl -sS -m 20 -o /dev/null -w '%{http_code}' --cacert ca.pem -b cookies -c cookies "${@:2}" "https://10.7.0.1:5050$1"; }
+same "$(browse /auth/session -X POST -u "admin:$(cat admin)")" 200
 power_off 3
 restart master 1 # so that it notices at once
 eventually 'same "$(connected)" "m1 m2"'
+
+step a session has survived that restart, and can read the log
+same "$(browse /files/download?path=/master/log)" 200
 
 step no machine joins halfway
 interrupt 9 'Phase 4.*\nChanging' --save first
@@ -21,6 +27,7 @@ step another laptop finishes the rotation
 laptop 8 cluster rotate --yes --save second 2>&1 | tee rotated
 grep 'starts over' rotated
 has_keys second/* 1 2
+same "$(browse /state --cacert second/*/ca.pem)" 401
 refused 'revoked|isn.t the one in the token' on 4 mezzo cluster join "$token" --dir $dir --foreground
 lacks ' valid ' admin cluster token list
 

@@ -7,7 +7,7 @@ import { Jobs, atScheduler, enterFromScheduler, isJobPage, useLanding } from './
 import { askThroughMaster, useTrouble } from './jobs/data.js';
 import { jobPages, outOfDate, useTeam } from './jobs/team.js';
 import { Usage, clusterGroups, jobGroups } from './ledger.js';
-import { findMaster, reconnect, useConnection, useLive } from './live.js';
+import { findMaster, leaveFollower, reconnect, useConnection, useLive } from './live.js';
 import { menu } from './menu.js';
 import { Agent, Agents } from './pages/agents.js';
 import { Framework, Frameworks, Offers } from './pages/frameworks.js';
@@ -68,6 +68,9 @@ function Cluster({ connection, ...here }) {
 function App() {
   const connection = useConnection();
   const here = useRoute(fromMesos);
+  useEffect(() => {
+    if (connection === 'signed out') return repeat(2000, leaveFollower);
+  }, [connection]);
   return connection === 'signed out' ? html`<${SignIn} />` : html`<${Cluster} ...${here} connection=${connection} />`;
 }
 

@@ -95,6 +95,12 @@ async function* events(response) {
 
 const moveTo = master => location.replace(`//${master}/${location.search}${location.hash}`);
 
+// leaveFollower loads the page again if this master would send it to a leader that answers. A session here would be of no use there.
+export async function leaveFollower(signal) {
+  const ask = options => fetch('/', { method: 'HEAD', cache: 'no-store', signal, ...options }).catch(() => null);
+  if ((await ask({ redirect: 'manual' }))?.type === 'opaqueredirect' && await ask({ mode: 'no-cors' })) location.reload();
+}
+
 // findMaster goes to the same page on the first of the masters that answers.
 export async function findMaster(masters, signal) {
   const ask = (master, path) => fetch(`//${master}${path}`, { mode: 'no-cors', cache: 'no-store', signal: AbortSignal.timeout(2000) }).then(() => master);

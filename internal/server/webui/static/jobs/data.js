@@ -13,12 +13,16 @@ export const askThroughMaster = () => { prefix = '/ui/jobs'; };
 // reachesAgents reports whether the page's server passes requests on to agents.
 export const reachesAgents = () => prefix !== '';
 
-export const urlOf = (path, params) => prefix + path + query({ ...params, team: team() });
+export const urlOf = (path, params) => prefix + path + query({ team: team(), ...params });
 export const pathOf = (what, job) => `/v1/${what}/${encodeURIComponent(job)}`;
 
 // A client certificate ends at the master, but a session that was begun with one is valid at the scheduler, too.
-let session;
-const beginSession = () => session ??= request('/auth/session', { method: 'POST' }).then(refresh, () => {});
+let began = 0;
+function beginSession() {
+  if (Date.now() - began < 10_000) return;
+  began = Date.now();
+  request('/auth/session', { method: 'POST' }).then(refresh, () => {});
+}
 
 const patience = 20_000;
 const watchers = new Set();
