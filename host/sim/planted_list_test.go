@@ -102,7 +102,7 @@ var plantedBugs = []planted{
 	},
 	{
 		"an agent is unreachable before the registry knows it", "master/liveness.go",
-		"m.changeAgent(id, mark,", "m.becomeUnreachable(id, at)\n\tm.changeAgent(id, mark,",
+		"m.changeAgent(id, mark,", "m.becomeUnreachable(id, mark.Hostname, at)\n\tm.changeAgent(id, mark,",
 	},
 	{
 		"ends that aren't acknowledged are forgotten with their agent", "master/agents.go",

@@ -140,25 +140,25 @@ func (m *Master) loseUncheckpointed(t *Task) {
 
 // becomeUnreachable finishes marking an agent unreachable. Its tasks become unreachable, or lost for frameworks
 // that aren't partition-aware. They may come back with the agent.
-func (m *Master) becomeUnreachable(id string, at time.Time) {
+func (m *Master) becomeUnreachable(id, hostname string, at time.Time) {
 	m.count(countUnreachableCompleted)
 	if m.recoveredAgents.remove(id) != nil {
 		m.expectOneLess()
-		m.unreachableAgents.put(&lostAgent{id, at})
+		m.unreachableAgents.put(&lostAgent{id, at, hostname})
 		m.count(countRecoveryRemovals)
 		m.agentFailure(id)
 		return
 	}
 	a := m.agents.get(id)
 	if a == nil {
-		m.unreachableAgents.put(&lostAgent{id, at})
+		m.unreachableAgents.put(&lostAgent{id, at, hostname})
 		return
 	}
 	m.count(countAgentRemovals)
 	m.count(countRemovedUnhealthy)
 	m.forgetAgent(a)
 	m.loseOperations(id, mesos.OperationState_OPERATION_UNREACHABLE)
-	m.budget.Then(func() { m.unreachableAgents.put(&lostAgent{id, at}) })
+	m.budget.Then(func() { m.unreachableAgents.put(&lostAgent{id, at, hostname}) })
 	m.tasksOn.each(id, func(t *Task) {
 		f := m.frameworks.get(t.Framework)
 		t = m.editTask(t.ref())

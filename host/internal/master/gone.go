@@ -63,7 +63,7 @@ func (m *Master) becomeGone(id string, at time.Time) {
 	m.endUnreachable(id, mesos.TaskState_TASK_GONE_BY_OPERATOR, mesos.TaskStatus_REASON_AGENT_REMOVED, message)
 	m.budget.Then(func() {
 		m.deactivations.remove(id) // not earlier, so that readers see the drain until the agent is gone
-		m.goneAgents.put(&lostAgent{id, at})
+		m.goneAgents.put(&lostAgent{id: id, since: at})
 	})
 	m.agentFailure(id)
 }

@@ -133,5 +133,5 @@ func (m *Master) markUnreachable(id string) {
 	if known := m.identities.get(id); known != nil {
 		mark.Hostname = known.hostname
 	}
-	m.changeAgent(id, mark, func() { m.becomeUnreachable(id, at) })
+	m.changeAgent(id, mark, func() { m.becomeUnreachable(id, mark.Hostname, at) })
 }

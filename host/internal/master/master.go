@@ -134,7 +134,7 @@ func (m *Master) recover(reg *registry.State) {
 		m.identities.put(&identity{agent: id, certificate: reg.Certificates[id], hostname: hostname})
 	}
 	for id, at := range reg.Unreachable {
-		m.unreachableAgents.put(&lostAgent{id, at})
+		m.unreachableAgents.put(&lostAgent{id, at, reg.Hostnames[id]})
 		m.identities.put(&identity{agent: id, certificate: reg.Certificates[id]})
 	}
 	for id, d := range reg.Deactivated {
@@ -144,7 +144,7 @@ func (m *Master) recover(reg *registry.State) {
 		m.machines.put(&x)
 	}
 	for id, at := range reg.Gone {
-		m.goneAgents.put(&lostAgent{id, at})
+		m.goneAgents.put(&lostAgent{id: id, since: at})
 	}
 	for id, f := range reg.Frameworks {
 		m.owners.put(&owner{id: id, Framework: f, recorded: true, inherited: true})

@@ -95,11 +95,11 @@ func (s *State) Unreachable(agent string) (since time.Time, ok bool) {
 	return lostSince(s.unreachableAgents, agent)
 }
 
-// UnreachableAgents returns the ids of all unreachable agents, sorted, and when each became unreachable.
-func (s *State) UnreachableAgents() iter.Seq2[string, time.Time] {
-	return func(yield func(string, time.Time) bool) {
+// UnreachableAgents returns the ids of all unreachable agents, sorted, and their host names.
+func (s *State) UnreachableAgents() iter.Seq2[string, string] {
+	return func(yield func(id, hostname string) bool) {
 		for a := range s.unreachableAgents.below("") {
-			if !yield(a.id, a.since) {
+			if !yield(a.id, a.hostname) {
 				return
 			}
 		}

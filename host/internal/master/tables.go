@@ -149,6 +149,8 @@ func (t *tables) initTasks(m *Master) {
 type lostAgent struct {
 	id    string
 	since time.Time
+	// hostname is empty if the agent is gone, or if the registry doesn't have it.
+	hostname string
 }
 
 // identity says who an agent is. The master keeps it for as long as the registry has an entry for the agent.

@@ -19,8 +19,7 @@ type inactiveAgent struct {
 
 func (m Machines) inactiveAgents(context.Context, auth.Principal) (any, error) {
 	state, _ := m.Leading()
-	stored, err := m.Store.State() // only the registry has the host names of unreachable agents
-	if state == nil || err != nil {
+	if state == nil {
 		return nil, ErrNotLeading
 	}
 	all := []inactiveAgent{}
@@ -32,8 +31,8 @@ func (m Machines) inactiveAgents(context.Context, auth.Principal) (any, error) {
 	for a := range state.RecoveredAgents() {
 		all = append(all, inactiveAgent{a.ID, a.Hostname, "recovering"})
 	}
-	for id := range state.UnreachableAgents() {
-		all = append(all, inactiveAgent{id, stored.Hostnames[id], "unreachable"})
+	for id, hostname := range state.UnreachableAgents() {
+		all = append(all, inactiveAgent{id, hostname, "unreachable"})
 	}
 	return all, nil
 }

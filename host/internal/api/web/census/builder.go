@@ -258,8 +258,8 @@ func (b *builder) scanAgents() {
 	for a := range b.state.RecoveredAgents() {
 		setAbsent(a.ID, a.Hostname, "recovering")
 	}
-	for id := range b.state.UnreachableAgents() {
-		setAbsent(id, "", "unreachable")
+	for id, hostname := range b.state.UnreachableAgents() {
+		setAbsent(id, hostname, "unreachable")
 	}
 	if len(b.agentOf) > registered+len(absent) {
 		for id := range b.agentOf {

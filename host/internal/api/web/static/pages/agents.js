@@ -17,10 +17,13 @@ import { TaskList } from './tasks.js';
 const meter = ({ index: i, text }) => ({ total, used, offered }) => !total[i] ? '–' : html`<span class="meter">
   <${Bar} used=${ratio(used[i], total[i])} offered=${ratio(offered[i], total[i])} />${text(used[i])} / ${text(total[i])}</span>`;
 
+// A master learns an agent's tasks from the agent, so a new master doesn't know those of a missing one.
+const isMissing = a => ['unreachable', 'recovering'].includes(a.state) && !a.registered;
+
 const columns = [
   { title: 'Agent', sort: 'name', cell: agentLink },
   { title: 'State', cell: a => html`<span title=${a.refusal}><${State} of=${a.state} /></span>` },
-  { title: 'Tasks', kind: 'number', cell: a => number(a.tasks) },
+  { title: 'Tasks', kind: 'number', cell: a => isMissing(a) ? '?' : number(a.tasks) },
   ...resources.map(r => ({ title: r.title, sort: r.name, from: r.index < 2 ? 'medium' : 'wide', cell: meter(r) })),
   { title: 'OS', from: 'wide', cell: a => a.os || '–' },
   { title: 'Registered', kind: 'number', from: 'wide', cell: a => html`<${Ago} at=${a.registered} />` },
@@ -81,8 +84,9 @@ export function Agent({ path: [id, tab = ''], params }) {
   if (!data) return html`<${Waiting} error=${error} />`;
   const a = data.agent;
   if (!a) return html`<${Missing} what="agent" />`;
+  const about = isMissing(a) ? "Until it returns, the master can't tell which tasks it runs." : `${count(a.tasks, 'active task')}.`;
   return html`
-    <${Head} title=${a.name || id} parent="agents" state=${a.state} about="${count(a.tasks, 'active task')}."><${Service} a=${a} /><${MarkGone} a=${a} /><//>
+    <${Head} title=${a.name || id} parent="agents" state=${a.state} about=${about}><${Service} a=${a} /><${MarkGone} a=${a} /><//>
     ${a.refusal && html`<${Notice} tone="bad"><b>This agent refuses new tasks:</b> ${a.refusal}. Its running tasks continue.<//>`}
     ${a.draining && html`<${DrainProgress} agent=${id} />`}
     <${Tabs} base=${['agents', id]} current=${tab} tabs=${{ '': 'Tasks', details: 'Details', reservations: 'Reservations', executors: 'Executors', plugins: 'Plugins', metrics: 'Metrics', log: 'Log' }} />
