@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 
 	"gopkg.in/natefinch/lumberjack.v2"
@@ -32,6 +33,9 @@ type LogConfig struct {
 	Requests bool
 }
 
+// OutputVariable names the file in which a daemon's parent keeps the daemon's standard error.
+const OutputVariable = "MEZZO_OUTPUT_FILE"
+
 // Log is a daemon's log.
 type Log struct {
 	*slog.Logger
@@ -44,7 +48,7 @@ type Log struct {
 
 // OpenLog opens a log. The configuration must be valid.
 func OpenLog(stderr io.Writer, c LogConfig) (*Log, error) {
-	l := &Log{File: cmp.Or(c.ExternalFile, c.File), out: output{quiet: c.Quiet}}
+	l := &Log{File: cmp.Or(c.ExternalFile, c.File, os.Getenv(OutputVariable)), out: output{quiet: c.Quiet}}
 	_ = l.Level.configured.UnmarshalText([]byte(c.Level)) // if it is empty, the level stays at info
 	l.Level.requests = c.Requests
 	if c.File != "" {

@@ -17,6 +17,7 @@ import (
 	"gopkg.in/natefinch/lumberjack.v2"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
+	"github.com/mezzo-cluster/mezzo/host/internal/telemetry"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/follower"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -125,7 +126,8 @@ func (s *supervisor) launch(d daemon, log *lumberjack.Logger) (wait func() error
 		program, arguments = "mezzo-jobs", []string{"job", "scheduler"}
 	}
 	cmd := exec.Command(config.Program(s.machine.programs, program), append(arguments, s.machine.configFile(d))...) //nolint:noctx // stop ends it
-	cmd.Env, cmd.Stdout, cmd.Stderr = withoutLogin(os.Environ()), log, log
+	cmd.Env = append(withoutLogin(os.Environ()), telemetry.OutputVariable+"="+log.Filename)
+	cmd.Stdout, cmd.Stderr = log, log
 	cmd.SysProcAttr, cmd.WaitDelay = childAttributes(), time.Second // don't hang if a plugin keeps the daemon's stdout open
 	pid, err := s.claim(d)
 	if err != nil {
