@@ -90,6 +90,10 @@ func TestDrain(t *testing.T) {
 	}
 	startDrain()
 	p.check()
+	for _, event := range []string{"mousePressed", "mouseReleased"} { // a click beside the dialog
+		p.do("Input.dispatchMouseEvent", fields{"type": event, "x": 5, "y": 5, "button": "left", "clickCount": 1})
+	}
+	p.until("document.querySelector('dialog[open]')")
 	if tasks := c.Mezzo("ps").Stdout; !strings.Contains(tasks, "agent0") {
 		t.Fatalf("the instance was killed before its replacement was ready:\n%s", tasks)
 	}

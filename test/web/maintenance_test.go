@@ -5,6 +5,9 @@ package web
 func (s *scene) maintenance(p *page) {
 	p.visit("/agents/" + s.agent)
 	p.click("Plan maintenance")
+	p.fill("dialog [type=number]", "0")
+	p.agree()
+	p.shows("Enter more than 0 hours")
 	p.fill("dialog [type=number]", "2")
 	p.check()
 	p.photograph("plan-maintenance")

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -36,6 +38,7 @@ func TestPages(t *testing.T) {
 	p.run("bookmarks", s.bookmarks)
 	p.run("sandbox", s.sandbox)
 	p.run("terminal", s.terminal)
+	p.run("odd files", s.oddFiles)
 	p.run("logs of daemons", s.daemonLogs)
 	p.run("offers", s.offers)
 	p.run("other sites", s.otherSites)
@@ -137,6 +140,8 @@ func (s *scene) terminal(p *page) {
 	p.until("document.activeElement.closest('.screen')")
 	enter("echo $(id -un) $((6*7)) $(cat reports/today)")
 	p.shows("nobody 42 sold out")
+	enter("ln -s reports latest; echo menu >café.txt; echo $(printf é | wc -m) letter")
+	p.shows("1 letter")
 	p.check()
 	p.photograph("terminal")
 	enter(`was=$(stty size); echo wait$?; while [ "$(stty size)" = "$was" ]; do sleep .1; done; exit`)
@@ -144,6 +149,24 @@ func (s *scene) terminal(p *page) {
 	p.use(tablet)
 	defer p.use(desktop)
 	p.shows("The shell has ended")
+}
+
+// oddFiles opens the files that were made in the terminal.
+func (s *scene) oddFiles(p *page) {
+	p.visit(taskPath(s.shop, "orders") + "/files")
+	p.click("latest")
+	p.click("today")
+	p.shows("sold out")
+	p.click("Sandbox")
+	p.click("café.txt")
+	p.shows("menu")
+	dir := p.t.TempDir()
+	p.do("Page.setDownloadBehavior", fields{"behavior": "allow", "downloadPath": dir})
+	p.click("Download")
+	cluster.Eventually(p.t, "the download has the file's name", func() error {
+		_, err := os.Stat(filepath.Join(dir, "café.txt"))
+		return err
+	})
 }
 
 func (s *scene) offers(p *page) {
@@ -255,6 +278,8 @@ func (s *scene) killAndLookBack(p *page) {
 	p.click("Back to now")
 	p.hides("web-2")
 	p.click("Rack r2")
+	p.hides("node-1")
+	p.visit(fmt.Sprint("/topology?at=", before.Add(-time.Hour).UnixMilli()), "No history for")
 	p.hides("node-1")
 }
 

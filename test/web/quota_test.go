@@ -10,6 +10,13 @@ func (s *scene) quota(p *page) {
 	p.fill("[name=name]", "eng")
 	p.click("Continue")
 	p.until("document.querySelector('.amounts') && !document.querySelector('dialog :disabled')")
+	p.fill("[name='guarantees.cpus']", "1")
+	p.fill("[name=weight]", "0")
+	p.click("Save")
+	p.shows("The weight must be more than 0")
+	if r := s.Mezzo("quota"); strings.Contains(r.Stdout, "eng") || r.Status != 0 {
+		p.t.Errorf("the quota was saved: %v", r)
+	}
 	p.fill("[name='guarantees.cpus']", "100")
 	p.fill("[name=weight]", "6")
 	p.click("Save")

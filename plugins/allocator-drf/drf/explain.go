@@ -173,6 +173,9 @@ func (a *Allocator) words(code allocator.ReasonCode, c *cluster.Client) string {
 		}
 		return "Less is free than the minimum for an offer (" + minimumText(a, c) + ")."
 	case allocator.ReasonFiltered:
+		if limits := c.Node.Quota.DescribeLimits(a.cluster.Names); len(limits) > 0 {
+			return fmt.Sprintf("The framework has declined what's free within its quota limit: %.1000s.", strings.Join(limits, ", "))
+		}
 		return "The framework has declined what's free. It gets new offers when its filters expire."
 	case allocator.ReasonQuotaLimit:
 		return fmt.Sprintf("A quota limit is reached: with offers, %.1000s.", strings.Join(c.Node.Quota.DescribeLimits(a.cluster.Names), ", "))

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"math"
+	"mime"
 	"net/http"
 	"os"
 	"strconv"
@@ -173,17 +174,7 @@ func send(w http.ResponseWriter, r *http.Request, f io.ReadSeeker, info fs.FileI
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Disposition", "attachment; filename="+quoted(info.Name()))
+	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": info.Name()}))
 	http.ServeContent(w, r, "", info.ModTime(), f)
 	return nil
-}
-
-// quoted returns a file name for a header, in quotes if it needs them.
-func quoted(name string) string {
-	for _, c := range name {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("._-", c) {
-			return strconv.QuoteToASCII(name)
-		}
-	}
-	return name
 }

@@ -32,7 +32,7 @@ export function Confirm({ label, question, run, close, children }) {
     run().then(result => result?.warnings?.length ? set({ warnings: result.warnings }) : close(), error => set({ error }));
   };
   return html`<${Dialog} label=${question} onClose=${close} pinned=${busy}><form class="confirm" onSubmit=${confirm}>
-    <h2>${question}</h2><p>${warnings ? 'Done. Please note:' : children}</p>
+    <h2>${question}</h2><div>${warnings ? 'Done, with these notes:' : children}</div>
     <div role="alert">${error && html`<${Notice}>${error.message}<//>`}${warnings?.map(text => html`<${Notice} tone="warn">${text}<//>`)}</div>
     <div class="actions">
       <button type="button" class="button" onClick=${close}>${warnings ? 'Close' : 'Cancel'}</button>

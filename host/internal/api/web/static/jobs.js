@@ -1,7 +1,7 @@
 // Where the pages of jobs are. If the cluster lists its job schedulers, this master shows the pages. Otherwise, it links to a scheduler's.
 import { request } from './api.js';
-import { createContext, html, useContext, useEffect } from './html.js';
-import { urlOf } from './jobs/data.js';
+import { createContext, html, useContext, useEffect, useState } from './html.js';
+import { team, urlOf } from './jobs/data.js';
 import { atTeam, jobPages } from './jobs/team.js';
 import { Icon } from './parts.js';
 import { link, query, route } from './route.js';
@@ -46,4 +46,34 @@ export function useLanding(session, path) {
       if (teams.some(t => t.joined) && route().path.length === 0) location.replace(link(['jobs']));
     }, () => {});
   }, [due]);
+}
+
+// useAllTeams reads a list once for each team that the viewer may see, beginning with the page's team. It returns the rows that it has
+// so far, each with its team, and a state: "reading", "complete" or "incomplete". It reads nothing unless it's wanted.
+export function useAllTeams(path, wanted) {
+  const [result, set] = useState({ rows: [], state: 'reading' });
+  useEffect(() => {
+    if (!wanted) return;
+    const stop = new AbortController();
+    readAllTeams(path, stop.signal, set).catch(() => set(old => ({ ...old, state: 'incomplete' })));
+    return () => stop.abort();
+  }, [path, wanted]);
+  return result;
+}
+
+async function readAllTeams(path, signal, set) {
+  const read = async url => (await request(url, { signal })).json();
+  const names = (await read(urlOf('/v1/teams'))).teams.map(t => t.name).sort((a, b) => (b === team()) - (a === team()));
+  let rows = [];
+  let state = 'complete';
+  for (const name of names) {
+    try {
+      rows = rows.concat((await read(urlOf(path, { team: name })) ?? []).map(row => ({ ...row, team: name })));
+    } catch {
+      state = 'incomplete';
+    }
+    signal.throwIfAborted();
+    set({ rows, state: 'reading' });
+  }
+  set({ rows, state });
 }

@@ -54,7 +54,7 @@ export async function shell(terminal, task, signal, fail) {
     container_id: id,
     container: { type: 'MESOS', tty_info: ttyInfo(terminal) },
     command: {
-      value: 'command -v bash >/dev/null && exec bash; exec sh',
+      value: 'export LANG="${LANG:-C.UTF-8}"; command -v bash >/dev/null && exec bash; exec sh',
       environment: { variables: [{ name: 'TERM', value: 'xterm-256color' }, { name: 'PROMPT_DIRTRIM', value: '1' }] }, // a sandbox has a long path
     },
   }, { signal, headers: { Accept: 'application/recordio', 'Message-Accept': 'application/json' } });

@@ -33,8 +33,9 @@ function tail(agent, path) {
   };
 }
 
-// Log follows a file of an agent, or of the master. It pauses while the reader has scrolled up.
-export function Log({ agent, path, missing = "This file doesn't exist, or you may not read it.", children }) {
+// Log follows a file of an agent, or of the master. It pauses while the reader has scrolled up. If the file is a link to a
+// folder, it goes to the address asFolder.
+export function Log({ agent, path, asFolder, missing = "This file doesn't exist, or you may not read it.", children }) {
   const [read] = useState(() => tail(agent, path));
   const [{ text, size, partial, error }, set] = useState({});
   const [following, follow] = useState(true);
@@ -45,6 +46,9 @@ export function Log({ agent, path, missing = "This file doesn't exist, or you ma
   useLayoutEffect(() => {
     if (following) box.current?.scrollTo(0, box.current.scrollHeight);
   }, [text, following]);
+  useLayoutEffect(() => {
+    if (asFolder && error?.message.includes('a directory')) location.replace(asFolder);
+  }, [error]);
   const scrolled = ({ target }) => follow(target.scrollHeight - target.scrollTop - target.clientHeight < 30);
   return html`<${Card}>
     <div class="tools">${children}${text !== undefined && html`<div class="row">
@@ -91,6 +95,6 @@ export function Files({ agent, root }) {
     ${dir.split('/').map((name, i, all) => html`<a href=${here({ dir: all.slice(0, i + 1).join('/') })}>${name || 'Sandbox'}</a> / `)}${file}
   </nav>`;
   const path = `${root}${dir}/${file}`;
-  return file ? html`<${Log} key=${path} agent=${agent} path=${path}>${crumbs}<//>`
+  return file ? html`<${Log} key=${path} agent=${agent} path=${path} asFolder=${here({ dir: `${dir}/${file}` })}>${crumbs}<//>`
     : html`<${Card}><div class="tools">${crumbs}</div><${Folder} agent=${agent} root=${root} dir=${dir} /><//>`;
 }

@@ -29,10 +29,14 @@ const AgentAction = ({ a, label, children }) => html`<${Action} label=${label} q
 function Schedule({ hostname }) {
   const [begin, beginField] = useInput('Start (empty for now)', { type: 'datetime-local' });
   const [hours, hoursField] = useInput('Hours (empty for no end)', { type: 'number', min: 0, step: 'any' });
-  const run = () => send('/maintenance/add', { windows: [{
-    machine_ids: [{ hostname }],
-    unavailability: { start: nanoseconds(begin ? new Date(begin) : Date.now()), ...Number(hours) && { duration: nanoseconds(hours * 36e5) } },
-  }] }).then(() => { location.hash = link(['maintenance']); });
+  async function run() {
+    if (hours && hours <= 0) throw new Error('Enter more than 0 hours. For maintenance with no end, leave the field empty.');
+    await send('/maintenance/add', { windows: [{
+      machine_ids: [{ hostname }],
+      unavailability: { start: nanoseconds(begin ? new Date(begin) : Date.now()), ...hours && { duration: nanoseconds(hours * 36e5) } },
+    }] });
+    location.hash = link(['maintenance']);
+  }
   return html`<${Action} label="Plan maintenance" question="Plan maintenance for ${hostname}?" may=${useMay('schedule', { hostname })} run=${run}>
     Frameworks are asked to leave by then. The master kills nothing until you take the machine down.${beginField}${hoursField}
   <//>`;

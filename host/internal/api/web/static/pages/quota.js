@@ -58,8 +58,12 @@ async function save(role, names, form, mayQuota) {
   const amounts = of => Object.fromEntries(names.filter(n => form.get(`${of}.${n}`)).map(n => [n, { value: Number(form.get(`${of}.${n}`)) }]));
   const config = { role: role.id, guarantees: amounts('guarantees'), limits: amounts('limits') };
   const weight = Number(form.get('weight') ?? role.weight);
+  if (weight <= 0) throw new Error('The weight must be more than 0. Nothing has been changed.');
   if (mayQuota) await call('/api/v1', 'UPDATE_QUOTA', { force: form.has('force'), quota_configs: [config] });
-  if (weight !== role.weight) await call('/api/v1', 'UPDATE_WEIGHTS', { weight_infos: [{ role: role.id, weight }] });
+  if (weight === role.weight) return;
+  await call('/api/v1', 'UPDATE_WEIGHTS', { weight_infos: [{ role: role.id, weight }] }).catch(error => {
+    throw mayQuota ? new Error(`The quota has been saved, but the weight hasn't: ${error.message}`) : error;
+  });
 }
 
 function Settings({ id, close }) {

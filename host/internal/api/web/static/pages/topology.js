@@ -133,7 +133,7 @@ function Slider({ since, at }) {
   return html`<div class="slider">
     <small>${clock(now - seconds * 1000)}</small>
     <input type="range" aria-label="Time" aria-valuetext=${text} min=${-seconds} max="0" value=${at ? Math.round((at - now) / 1000) : 0}
-      onInput=${e => change({ at: e.target.value < 0 && now + e.target.value * 1000 })} />
+      onInput=${e => change({ at: e.target.value < 0 && Math.max(since, now + e.target.value * 1000) })} />
     <b>${text}</b><button class="button" disabled=${!at} onClick=${() => change({ at: '' })}>Back to now</button>
   </div>`;
 }
@@ -142,6 +142,8 @@ const Select = ({ label, param, value, options }) => html`<label class="row"><sm
   <select class="button" value=${value} onChange=${e => change({ [param]: e.target.value })}>
     ${options.map(([name, title]) => html`<option value=${name}>${title}</option>`)}
   </select></label>`;
+
+const when = ms => new Date(Number(ms)).toLocaleString([], { hourCycle: 'h23' });
 
 export function Topology({ params: { q, group, color, resource = 'cpus', at } }) {
   const { data, error } = useLive('topology', { q, group, color, resource, at });
@@ -155,5 +157,7 @@ export function Topology({ params: { q, group, color, resource = 'cpus', at } })
       </div>
       ${data && html`<${Slider} since=${data.since} at=${Number(at)} />`}
     <//>
-    ${data ? html`<${Groups} data=${data} />` : html`<${Waiting} error=${error} />`}`;
+    ${!data ? html`<${Waiting} error=${error} />`
+      : at && at < data.since ? html`<${Card}><${Empty}>No history for ${when(at)}. It begins at ${when(data.since)}.<//><//>`
+      : html`<${Groups} data=${data} />`}`;
 }

@@ -16,8 +16,9 @@ const headlines = {
 
 function Reason({ code: rule, text, role, agents, examples = [], until }) {
   const more = agents - examples.length;
+  const headline = rule === 'filtered' && text.includes('quota') ? 'It declined what its quota leaves' : headlines[rule];
   return html`<li>
-    <div><b>${headlines[rule] ?? capital(words(rule))}</b><small>${code(rule)}${role && ` in role ${role}`}</small></div>
+    <div><b>${headline ?? capital(words(rule))}</b><small>${code(rule)}${role && ` in role ${role}`}</small></div>
     <p>${text} ${until && `This changes in ${duration(new Date(until) - Date.now())}.`}</p>
     ${agents > 0 && html`<span class="chips">
       ${examples.map(a => agentLink({ id: a.id, name: a.hostname }))}
