@@ -200,7 +200,7 @@ func TestOpenAPI(t *testing.T) {
 	c.called["sendUpload"] = true // skipped: its request isn't JSON, and it responds like offerUpload
 	for _, id := range []string{
 		"getRecordedUsage", "getUploadLimits", "listJobs", "listSecrets", "listTeams", "listSchedulers", "getBackup", "getHealth",
-		"listLaunches", "rotateKeys",
+		"listLaunches", "listProblems", "rotateKeys",
 	} {
 		c.call(id, "", "", "")
 	}

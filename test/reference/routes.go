@@ -191,7 +191,11 @@ var jobRoutes = []route{
 		audience: signedIn, response: "[]api.QueuedJob",
 	},
 	{pattern: "GET /v1/teams", id: "listTeams", summary: "List the teams that you may use", audience: signedIn, response: "apiserver.viewer"},
-	{pattern: "GET /v1/members", id: "listSchedulers", summary: "List the schedulers. Only admins may", audience: signedIn, response: "[]group.Member"},
+	{
+		pattern: "GET /v1/members", id: "listSchedulers", summary: "List the schedulers. Only admins may", audience: signedIn,
+		response: "[]group.Member", query: []parameter{{name: "quiet", goType: "string", doc: "If it's present, others get an empty list."}},
+	},
+	{pattern: "GET /v1/problems", id: "listProblems", summary: "List the problems of jobs", audience: signedIn, response: "group.Problems"},
 	{
 		pattern: "GET /v1/backup", id: "getBackup", summary: "Get a backup, which includes all secrets. Only admins may",
 		audience: signedIn, response: "map[string]any",

@@ -62,16 +62,20 @@ type listedScene struct {
 
 func newListedScene(t *testing.T) *listedScene { return newListedSceneWith(t, nil) }
 
-func newListedSceneWith(t *testing.T, isolators func(*cluster.Cluster) string) *listedScene {
+func newListedSceneWith(t *testing.T, isolators func(*cluster.Cluster) string, changes ...func(*cluster.Site)) *listedScene {
 	dir := t.TempDir()
 	key := filepath.Join(dir, "cluster.key")
 	must(t, os.WriteFile(key, []byte(strings.Repeat("5a", 32)), 0o600))
 	credentials := cluster.Write(t, dir, "credentials", `{"credentials": [{"principal": "operator", "secret": "one"},
 		{"principal": "alice", "secret": "two"}, {"principal": "vera", "secret": "three"}]}`)
-	s := &listedScene{Cluster: cluster.Start(t, cluster.Site{
+	site := cluster.Site{
 		TLS: true, SharedPolicies: true, Operator: operator, Agent: `hostname = "node-1"`, Allocator: priced, Isolators: isolators,
 		Master: fmt.Sprintf("authentication \"basic\" { credentials_file = %q }\nauthentication \"shared\" { scheduler_key_file = %q }", credentials, key),
-	})}
+	}
+	for _, change := range changes {
+		change(&site)
+	}
+	s := &listedScene{Cluster: cluster.Start(t, site)}
 	raft, certificates := cluster.FreeAddress(t), filepath.Join(s.Dir, "tls", "here")
 	s.scheduler = s.NewJobs(fmt.Sprintf(`cluster_key_file = %q
 raft_key_file = %[1]q

@@ -322,9 +322,9 @@ func (s *scene) masterRestart(p *page) {
 func (s *scene) lostAgent(p *page) {
 	p.visit("/")
 	s.Agents[1].Kill()
-	p.shows("1 agent is disconnected.")
+	p.shows("Problem: on node-2: the agent is disconnected")
 	p.photograph("problems")
-	p.click("1 agent is disconnected.")
+	p.click("Problem:")
 	p.shows("node-2 Disconnected")
 	p.click("node-2")
 	p.confirm("Mark as gone")

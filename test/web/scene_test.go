@@ -111,7 +111,7 @@ type stop struct {
 func (s *scene) tour() []stop {
 	orders, shop, agent := taskPath(s.shop, "orders"), "/frameworks/"+s.shop.ID.GetValue(), "/agents/"+s.agent
 	return []stop{
-		{"overview", "/", []string{"backup failed", "7 tasks running", "16.5 of 24 Offered", "Reserved 4", "data 29% fair: 33%", "eng/web 23% fair: 17%"}},
+		{"overview", "/", []string{"7 tasks running", "16.5 of 24 Offered", "Reserved 4", "data 29% fair: 33%", "eng/web 23% fair: 17%"}},
 		{"topology", "/topology", []string{"Rack r2", "node-1 9 of 12 report-1", "shop 3 tasks"}},
 		{"tasks", "/tasks", []string{"orders Running shop eng/web node-1 1.5 1.5 GB", "backup Failed", "8 tasks"}},
 		{"task", orders, []string{"The allocator offered node-1 to shop", "Health healthy", "tier=backend", "B of 1.5 GB allocated"}},

@@ -35,7 +35,7 @@ allow if input.action == "set_log_level"`)
 	cluster.Write(t, shadow, "broken.rego", "not rego")
 	admin.shows("The shadow policies have a problem", "Task secret-2")
 	f.Run(task("still-allowed", idle, 0.1))
-	admin.hides("The master has a problem")
+	admin.hides("Problem:")
 	admin.check()
 	admin.photograph("shadow")
 

@@ -194,9 +194,10 @@ func (s *tenants) authorizerDown(p *page) {
 	must(p.t, s.Get("/plugins", &plugins))
 	broken := cluster.Write(p.t, s.Site.Policies, "broken.rego", "so that it can't start again")
 	p.visit("/plugins/policies", "Newer policies were rejected")
-	p.visit("/", "The master has a problem", "checkout")
+	p.visit("/", "Problem: master", "checkout")
 	must(p.t, syscall.Kill(plugins[1].PID, syscall.SIGKILL))
 	p.shows(`authorizer "opa" is `)
 	must(p.t, os.Remove(broken))
-	p.hides("The master has a problem")
+	p.shows("checkout")
+	p.hides("Problem:")
 }

@@ -286,3 +286,27 @@ func TestCertificateInsideAHostsEntryStillOpens(t *testing.T) {
 		w.expect(shop, text, "no such secret")
 	}
 }
+
+func TestExpiring(t *testing.T) {
+	t.Parallel()
+	const day = 24 * time.Hour
+	w := newWorld(t, Claim{Team: "shop", Host: "shop.test", Secret: "tls"})
+	w.setSecret("shop", selfSigned("shop.test").both())
+	routes := []job.Route{{Host: "shop.test", TLS: job.TLSSecret, Secret: "tls"}, {Host: "none.test"}}
+	web := &job.Job{Name: "web", Versions: []*job.Version{{Number: 1, Spec: job.Spec{Routes: routes}}}}
+	for _, step := range []struct {
+		wait time.Duration
+		want string
+	}{
+		{0, ""},
+		{75 * day, ""},
+		{2 * day, "nothing renews it, so put a new one into the secret tls"},
+		{14 * day, "the certificate expired"},
+	} {
+		w.after(step.wait)
+		got := w.stored().Expiring("shop", web, w.now)
+		if len(got) != min(len(step.want), 1) || !strings.Contains(strings.Join(got, ""), step.want) {
+			t.Errorf("on %s, got %q, want %q", w.now.Format(time.DateOnly), got, step.want)
+		}
+	}
+}

@@ -4,6 +4,7 @@
 package certificate
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -130,6 +131,19 @@ func (s Stored) Statuses(team string, j *job.Job, now time.Time) (all []job.Cert
 		all = append(all, s.status(choose(ofHost[name], team), now))
 	}
 	return all
+}
+
+// Expiring describes those of a job's certificates that are due for renewal and expire within 14 days, unless ACME is renewing them.
+func (s Stored) Expiring(team string, j *job.Job, now time.Time) (lines []string) {
+	for _, c := range s.Statuses(team, j, now) {
+		b, source := s.host(c.Host).serving()
+		due := b.exists() && now.After(b.renewal()) && b.NotAfter.Sub(now) < 14*24*time.Hour
+		if due && (source == job.TLSSecret || c.Problem != "") {
+			why := cmp.Or(c.Problem, "nothing renews it, so put a new one into the secret "+c.Secret)
+			lines = append(lines, "team "+team+"'s certificate for "+c.Host+" is valid until "+c.Expires.Format(time.DateOnly)+": "+why)
+		}
+	}
+	return lines
 }
 
 func (s Stored) status(c Claim, now time.Time) job.CertificateStatus {

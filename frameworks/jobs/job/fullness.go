@@ -30,8 +30,8 @@ func (v *LocalVolume) RoomProblem() string {
 	return fmt.Sprintf("it's %d%% full; delete files, or run: mezzo job volume grow %s %dMiB", v.Fullness, v.Name, v.Size>>19)
 }
 
-// roomNotes returns a warning for each of a job's volumes that is nearly full.
-func (s *State) roomNotes(j *Job) (notes []string) {
+// RoomNotes returns a warning for each of a job's volumes that is nearly full.
+func (s *State) RoomNotes(j *Job) (notes []string) {
 	t := &j.Spec().Task
 	if !t.HasVolume(Volume.Local) {
 		return nil

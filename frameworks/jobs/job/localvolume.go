@@ -207,7 +207,7 @@ func (s *State) VolumeNotes(j *Job, now time.Time) (notes []string) {
 		slices.Sort(notes)
 	}
 	notes = append(notes, s.namesakeNotes(j.Spec())...)
-	notes = append(notes, s.roomNotes(j)...)
+	notes = append(notes, s.RoomNotes(j)...)
 	if j.Emptied != "" {
 		notes = append(notes, j.Emptied)
 	}

@@ -1,4 +1,4 @@
-// Package fleet asks all daemons of a cluster about their plugins, versions and revisions. Only commands import it.
+// Package fleet asks all daemons of a cluster about their plugins, versions and revisions. Only clients import it.
 package fleet
 
 import (

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/health"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/upgrade"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
@@ -53,7 +54,7 @@ func loadMaster(path string, stderr io.Writer) (daemon.Options, error) {
 	if err == nil && settings.Master == nil {
 		err = fmt.Errorf("%s has no master block", path)
 	}
-	return daemon.Options{Settings: settings, Path: path, Stderr: stderr}, err
+	return daemon.Options{Settings: settings, Path: path, Stderr: stderr, ClientRoutes: health.Routes}, err
 }
 
 // runFollowing loads and runs a daemon. On a machine from `mezzo cluster init` or `join`, the daemon follows the cluster's file.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/builtin"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/health"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/network"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
@@ -118,7 +119,7 @@ func loadLocal(cmd *cobra.Command, path, data string) (daemon.Options, error) {
 	if settings.Master == nil || settings.Agent == nil {
 		return daemon.Options{}, fmt.Errorf("%s has no %s block; `mezzo local` needs both", path, missing(settings))
 	}
-	return daemon.Options{Settings: settings, Path: path, Stderr: cmd.ErrOrStderr()}, useData(settings, data)
+	return daemon.Options{Settings: settings, Path: path, Stderr: cmd.ErrOrStderr(), ClientRoutes: health.Routes}, useData(settings, data)
 }
 
 func missing(s *config.Settings) string {

@@ -104,6 +104,14 @@ func (s *Shared) isDerived(name, given string) bool {
 	})
 }
 
+// SchedulerSecret returns the secret of the login team.Scheduler, or "" if s is nil or has no key.
+func (s *Shared) SchedulerSecret() string {
+	if s == nil || len(s.schedulerKeys()) == 0 {
+		return ""
+	}
+	return team.Secret([]byte(s.schedulerKeys()[0]), team.Scheduler)
+}
+
 // isSchedulers reports whether a login name belongs to the job schedulers. Such a login's secret is derived from the schedulers' key.
 func (s *Shared) isSchedulers(name string) bool {
 	teams, _ := s.teams.Get() // an invalid document has no teams

@@ -8,11 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/agent/inventory"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
+	"github.com/mezzo-cluster/mezzo/host/internal/api/web"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
@@ -36,6 +39,8 @@ type Options struct {
 	Stderr io.Writer
 	// Follower is nil unless the daemon follows the cluster's file.
 	Follower *follower.Follower
+	// ClientRoutes returns more routes for a master, whose handlers are clients of its API. It may be nil, and so may logins.
+	ClientRoutes func(api func() http.Handler, ui web.Config, logins *auth.Shared) []endpoint.Route
 
 	observers
 	// Local is set if the daemon is a part of `mezzo local`. Its plugins need no checksums, its tasks end with the agent, and on

@@ -54,8 +54,12 @@ func (m *masterDaemon) routes() error {
 	for _, l := range m.conf.RateLimits {
 		throttles[l.Principal] = scheduler.NewThrottle(l.Rate.Interval(), l.Capacity)
 	}
+	pages := m.ui.Routes()
+	if m.ClientRoutes != nil {
+		pages = append(pages, m.ClientRoutes(func() http.Handler { return m.api }, m.ui.Config, ways.Shared)...)
+	}
 	m.api = api.NewMaster(api.MasterConfig{
-		UI: m.ui.Routes(), Logins: replica.Decode[user.Logins](m.documents, replica.Logins),
+		UI: pages, Logins: replica.Decode[user.Logins](m.documents, replica.Logins),
 		Common: api.Common{
 			Disabled: m.conf.DisabledEndpoints, AllowAnonymous: m.conf.AllowAnonymous, Gate: m.gate, Audit: m.audit,
 			Authenticator: signIn, Control: m.control, Problems: problems(m.plugins, m.members.Problems), Flags: about.Flags(m.conf), Started: m.started,
@@ -121,7 +125,7 @@ func (m *masterDaemon) newUI() *web.UI {
 	scheme, dialer := tlsconfig.ToSchedulers(m.conf.TLS)
 	return web.New(web.Config{
 		Feed: &m.feed, Leadership: m, Control: m.control, Audit: m.audit, Realm: masterapi.RealmRead, Cluster: m.conf.Cluster,
-		Problems: problems(m.plugins), Masters: m.members.HTTPAddresses, Agent: m.proxy.Do,
+		Masters: m.members.HTTPAddresses, Agent: m.proxy.Do,
 		Schedulers: replica.Decode[team.Schedulers](m.documents, replica.Schedulers), Transport: dialer, Scheme: scheme,
 	})
 }

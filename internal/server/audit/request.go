@@ -19,8 +19,11 @@ type Request struct {
 type requestKey struct{}
 
 // Follow starts tracking a request, and returns the context for its handler. Call Conclude after the handler returns.
+// If ctx is that of a dismissed request, the new request is dismissed too.
 func Follow(ctx context.Context) context.Context {
-	return context.WithValue(ctx, requestKey{}, &Request{})
+	r := &Request{}
+	r.settled.Store(followed(ctx).settled.Load())
+	return context.WithValue(ctx, requestKey{}, r)
 }
 
 // followed returns the Request that Follow put in ctx, or a throwaway Request if there is none.

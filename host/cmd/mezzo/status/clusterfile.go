@@ -17,7 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
-// fileStatus compares the machines with the cluster's file. The web UI does the same in static/pages/clusterfile.js.
+// fileStatus compares the machines with the cluster's file.
 type fileStatus struct {
 	// Revision is that of the last finished rollout. It's 0 if no file was applied.
 	Revision int `json:"revision"`

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -27,9 +26,8 @@ const guessTimeout = 4 * time.Second
 
 // readSchedulers returns the job schedulers that the user may see, along with problems and warnings about their health. If neither
 // the user nor the cluster lists any schedulers, it guesses their addresses, and doesn't report a problem if none answers.
-func readSchedulers(ctx context.Context, c *client.Client) (daemons []fleet.DaemonStatus, problems, warnings []string) {
+func readSchedulers(ctx context.Context, c *client.Client, apis []string) (daemons []fleet.DaemonStatus, problems, warnings []string) {
 	schedulers := group.Client{Login: c.Client}
-	apis := namedSchedulers()
 	named := len(apis) > 0
 	if !named {
 		apis, _ = schedulers.Listed(ctx) // on error, guess
@@ -82,10 +80,6 @@ func readSchedulers(ctx context.Context, c *client.Client) (daemons []fleet.Daem
 		problems = append(problems, "the job schedulers have no leader, so no job can start or change (see `mezzo job scheduler members`)")
 	}
 	return daemons, problems, warnings
-}
-
-func namedSchedulers() []string {
-	return strings.Fields(strings.ReplaceAll(os.Getenv("MEZZO_SCHEDULER"), ",", " "))
 }
 
 // noTeamsYet is shown as the teams revision of a job scheduler that uses the shared teams, but hasn't received them yet.

@@ -4,19 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
-	"github.com/mezzo-cluster/mezzo/sdk/leader"
 )
 
 // readNetwork adds the cluster network's report, if there is one and the user may read it.
 func (s *clusterStatus) readNetwork(ctx context.Context, c *client.Client) error {
 	d, err := replica.Client{Masters: c.Client}.Get(ctx, document.Key{Owner: clusternet.Name, Name: clusternet.ReportName})
-	if leader.IsStatus(err, http.StatusForbidden) {
+	if isRefusal(err) {
 		return nil
 	}
 	if err != nil || d.Version == 0 {

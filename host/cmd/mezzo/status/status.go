@@ -1,4 +1,4 @@
-// Package status is the command `mezzo status`.
+// Package status is the command `mezzo status`. The web UI and the alerts get the same problems from Check.
 package status
 
 import (
@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -64,7 +65,8 @@ func NewCommand(o *cli.Options) *cobra.Command {
 		Long: `Shows what is wrong, how many agents, frameworks and tasks there are, and how much of the resources is allocated.
 Tasks that have ended are counted since the leader was elected. It asks each agent about its plugins, through the master.
 It names each agent that is missing or doesn't answer, which is a problem. So is a service that has worked before, and has no ready
-instance now. A drained or deactivated agent is a warning. Administrators also see the problems of the network "cluster", such as a blocked UDP port or a range that is used up.
+instance now, a volume that is at least 90% full, and a certificate that expires soon without being renewed. A drained or deactivated
+agent is a warning. Administrators also see the problems of the network "cluster", such as a blocked UDP port or a used-up range.
 
 It also shows each daemon's version, and the revisions of its policies, teams and logins. Differences between them are problems, except
 for other versions and for agents with their own logins, which are warnings. Only administrators see the job schedulers. It's a problem if the
@@ -84,14 +86,27 @@ The exit code is 1 if the cluster isn't healthy, except with --watch or --leader
 		if err != nil || *leaderOnly {
 			return cli.Rows{Empty: cli.Escape(leader), Value: leader}, err
 		}
-		s := clusterStatus{Leader: leader, Problems: []string{}, UnhealthyPlugins: map[string][]string{}, SilentAgents: []string{}, Warnings: []string{}}
-		err = s.read(ctx, c)
+		s := clusterStatus{Leader: leader}
+		err = s.read(ctx, c, strings.Fields(strings.ReplaceAll(os.Getenv("MEZZO_SCHEDULER"), ",", " ")))
 		return s.rows(), err
 	})
 }
 
+// Findings are the lines with which `mezzo status` begins.
+type Findings struct{ Problems, Warnings, Notes, UnknownAgents []string }
+
+// Check returns what `mezzo status` would tell the client's user. If the command would fail, that's a problem too.
+func Check(ctx context.Context, c *client.Client) Findings {
+	var s clusterStatus
+	if err := s.read(ctx, c, nil); err != nil {
+		s.problem(true, "the cluster's health is unknown: "+cli.FirstLine(err.Error()))
+	}
+	return Findings{s.Problems, s.Warnings, s.Notes, s.unknownAgents}
+}
+
 // read asks the agents, masters and job schedulers at the same time, because a frozen machine holds up each of these for some seconds.
-func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
+func (s *clusterStatus) read(ctx context.Context, c *client.Client, namedSchedulers []string) error {
+	s.Problems, s.Warnings, s.SilentAgents, s.UnhealthyPlugins = []string{}, []string{}, []string{}, map[string][]string{}
 	if err := s.readCounts(ctx, c); err != nil {
 		return err
 	}
@@ -107,8 +122,8 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 	})
 	reading.Go(func() error { return s.readInactive(ctx, c) })
 	reading.Go(func() error { return masters.readDaemons(ctx, c) })
-	reading.Go(func() error { return revisions.readRevisions(ctx, c) })
-	reading.Go(func() error { return services.readServices(ctx, c) })
+	reading.Go(func() error { return revisions.readRevisions(ctx, c, namedSchedulers) })
+	reading.Go(func() error { return services.readJobs(ctx, c, namedSchedulers) })
 	if err := reading.Wait(); err != nil {
 		return err
 	}
@@ -116,7 +131,7 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client) error {
 	s.Notes = s.ClusterFile.describe(overridden, unadopted)
 	s.noteSilent(agents)
 	s.Problems = append(s.Problems, slices.Concat(services.Problems, masters.Problems, revisions.Problems)...)
-	s.Warnings = append(s.Warnings, slices.Concat(masters.Warnings, revisions.Warnings)...)
+	s.Warnings = append(s.Warnings, slices.Concat(services.Warnings, masters.Warnings, revisions.Warnings)...)
 	s.noteBackups()
 	s.notePlugins(agents)
 	return s.readNetwork(ctx, c)
@@ -146,7 +161,7 @@ func (s *clusterStatus) readCounts(ctx context.Context, c *client.Client) error 
 const settleTime = 3 * time.Second
 
 // readRevisions adds the daemons and their differences. If they differ, it asks again, because a change may be on its way.
-func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client) error {
+func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client, namedSchedulers []string) error {
 	for began := time.Now(); ; {
 		var machines []fleet.DaemonStatus
 		var reading errgroup.Group
@@ -154,7 +169,7 @@ func (s *clusterStatus) readRevisions(ctx context.Context, c *client.Client) err
 			machines, err = fleet.ReadMachines(ctx, c)
 			return err
 		})
-		schedulers, down, silent := readSchedulers(ctx, c)
+		schedulers, down, silent := readSchedulers(ctx, c, namedSchedulers)
 		if err := reading.Wait(); err != nil {
 			return err
 		}

@@ -88,6 +88,10 @@ func (m Machines) targets(context.Context, auth.Principal) (any, error) {
 	if state == nil {
 		return groups, err
 	}
+	add(m.Advertised, map[string]string{
+		"daemon": "status", "instance": "cluster", "via": m.Advertised, "__metrics_path__": "/metrics/problems",
+		"__scrape_interval__": "30s", "__scrape_timeout__": "30s", // a frozen machine makes the check slow
+	})
 	addAgent := func(id, hostname string, port int32) {
 		// While a master is down, Prometheus keeps using that master's last list, so an agent can be listed twice. The
 		// "via" label distinguishes the old leader's targets from the new leader's.

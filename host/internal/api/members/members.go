@@ -113,7 +113,7 @@ func (a *API) revisionsFor(ctx context.Context, who auth.Principal) func(*replic
 	file := &auth.Endpoint{Path: replica.Path + "/" + replica.ClusterFile.String(), Method: http.MethodPost}
 	allowed, err := a.Control.Sees(ctx, who, authorizer.GetEndpointWithPath, file)
 	return func(r *replica.Revisions) *replica.Revisions {
-		if r == nil || allowed && err == nil {
+		if r == nil || who.Scheduler || allowed && err == nil {
 			return r
 		}
 		public := *r

@@ -19,6 +19,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
@@ -136,6 +137,7 @@ func (a *API) get(w http.ResponseWriter, r *http.Request, who auth.Principal, ke
 func (a *API) read(r *http.Request, who auth.Principal, key document.Key) (d document.Document, err error) {
 	switch {
 	case who.Scheduler && (key == replica.Teams || key == replica.Schedulers || key == replica.ClusterFile):
+	case who.Scheduler && key == (document.Key{Owner: clusternet.Name, Name: clusternet.ReportName}):
 	case key == replica.Schedulers:
 		_, err = a.authorize(r, who, http.MethodGet, pathOf(key))
 	default:

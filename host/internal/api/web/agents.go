@@ -25,7 +25,9 @@ func agents(ctx context.Context, s *census.Sight, params url.Values) func() part
 }
 
 func usage(u census.Usage) object {
-	return object{"total": u.Total.Floats(), "used": u.Used.Floats(), "offered": u.Offered.Floats(), "reserved": u.Reserved.Floats()}
+	o := object{"total": u.Total.Floats(), "used": u.Used.Floats(), "offered": u.Offered.Floats(), "reserved": u.Reserved.Floats()}
+	o["idle"] = u.Idle.Floats()
+	return o
 }
 
 func agentRow(s *census.Sight, a *census.Agent) object {

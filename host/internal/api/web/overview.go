@@ -13,7 +13,6 @@ import (
 const topRoles = 6
 
 func overview(ctx context.Context, s *census.Sight, _ url.Values) func() parts {
-	failures := s.ListTasks(ctx, (*census.Task).Failed, func(a, b *census.Task) int { return cmp.Compare(b.Ended, a.Ended) })
 	return func() parts {
 		subscribed, byState := slices.Collect(s.Frameworks(ctx, s.State.Frameworks())), map[string]int{}
 		for _, f := range subscribed {
@@ -23,15 +22,10 @@ func overview(ctx context.Context, s *census.Sight, _ url.Values) func() parts {
 				byState["disconnected"]++
 			}
 		}
-		p := parts{
-			"capacity": usage(s.Usage), "tasks": listed{failures.Len(), s.Tasks.ByStatus}, "agents": s.Agents, "frameworks": byState,
+		return parts{
+			"capacity": usage(s.Usage), "tasks": s.Tasks.ByStatus, "agents": s.Agents, "frameworks": byState,
 			"roles": largest(listRoles(ctx, s, subscribed), s.Usage.Total),
 		}
-		for t := range failures.All {
-			p["failure"] = stamped{t, func() any { return failure(t) }}
-			break
-		}
-		return p
 	}
 }
 
@@ -44,8 +38,4 @@ func largest(list []*role, total census.Amounts) []object {
 		}
 	}
 	return rows
-}
-
-func failure(t *census.Task) object {
-	return object{"name": cmp.Or(t.Name, t.ID), "at": t.Ended, "message": census.Short(t.LatestStatus().GetMessage())}
 }

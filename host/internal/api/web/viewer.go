@@ -14,12 +14,12 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
 
-// session describes the viewer and the master. It needs no authorizer, so that it can say that the authorizer is down.
+// session describes the viewer and the master. It works while the authorizer is down.
 func (u *UI) session(_ context.Context, who auth.Principal, s *master.State, _ url.Values) (parts, error) {
 	listed, _ := u.Schedulers.Get() // an invalid list is empty
 	p := parts{
 		"jobs":      len(listed.Schedulers) > 0 && !who.IsAnonymous(),
-		"principal": who.Name, "cluster": u.Cluster, "version": version.Mezzo(), "problems": some(u.Problems(), text),
+		"principal": who.Name, "cluster": u.Cluster, "version": version.Mezzo(),
 		"leader": u.Leadership.Leader().Address, "masters": u.Masters(), "started": millis(s.Leader().Started), "elected": millis(s.Leader().Elected),
 	}
 	if r := u.Control.Revision(); u.Control.Enabled() {

@@ -49,8 +49,6 @@ type Config struct {
 	Realm string
 	// Cluster is the name of the cluster. It may be empty.
 	Cluster string
-	// Problems returns the reasons why the master is unhealthy.
-	Problems func() []string
 	// Masters returns the HTTP addresses of all masters, so that a page can fail over if its own master goes down.
 	Masters func() []string
 	// Agent sends a request to the agent with the given ID, on behalf of the given principal.

@@ -79,6 +79,14 @@ type About struct {
 	Settings *replica.SettingsReport `json:"settings,omitempty"`
 }
 
+// Problems says what is wrong with the jobs that the caller may see, for `mezzo status`.
+type Problems struct {
+	Down   []string `json:"down,omitempty"`   // the services that are down
+	Others []string `json:"others,omitempty"` // a sentence for each full volume, and each certificate that isn't being renewed
+	// OldRoutes has the hosts whose front door lacks the latest routes, each with a number that grows when that door gets newer ones.
+	OldRoutes map[string]int `json:"old_routes,omitempty"`
+}
+
 // Client calls the schedulers. Listing the members requires the credentials of an administrator or of team.Scheduler.
 type Client struct{ Login *leader.Client }
 

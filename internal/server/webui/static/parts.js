@@ -98,14 +98,14 @@ export const Bar = ({ used, offered = 0, mark }) => html`<span class="bar" aria-
 </span>`;
 
 // Capacity shows how the resources of the cluster or of an agent are used.
-export const Capacity = ({ total, used, offered, reserved }) => html`<div class="tiles">
+export const Capacity = ({ total, used, offered, reserved, idle }) => html`<div class="tiles">
   ${resources.filter(r => total[r.index] || r.index < 2).map(({ index: i, title, text }) => html`<section class="card tile">
     <h2>${title} <small>allocated</small></h2>
     <p><strong>${percent(ratio(used[i], total[i]))}</strong> ${text(used[i])} of ${text(total[i])}</p>
     <${Bar} used=${ratio(used[i], total[i])} offered=${ratio(offered[i], total[i])} />
     <dl>
       <div><dt>Offered</dt><dd>${text(offered[i])}</dd></div>
-      <div><dt>Idle</dt><dd>${text(Math.max(0, total[i] - used[i] - offered[i]))}</dd></div>
+      <div><dt>Idle</dt><dd>${text(Math.max(0, idle[i]))}</dd></div>
       <div><dt>Reserved</dt><dd>${text(reserved[i])}</dd></div>
     </dl>
   </section>`)}

@@ -24,8 +24,8 @@ type Agent struct {
 	since int64 // when it got its Status, its description and its total
 }
 
-// Usage says what resources are used for.
-type Usage struct{ Total, Used, Offered, Reserved Amounts }
+// Usage says what resources are used for. Idle is what is neither used nor offered on agents that take tasks.
+type Usage struct{ Total, Used, Offered, Reserved, Idle Amounts }
 
 // Add adds another Usage, or subtracts it if times is -1.
 func (u *Usage) Add(o Usage, times int) {
@@ -33,6 +33,7 @@ func (u *Usage) Add(o Usage, times int) {
 	u.Used.add(o.Used, times)
 	u.Offered.add(o.Offered, times)
 	u.Reserved.add(o.Reserved, times)
+	u.Idle.add(o.Idle, times)
 }
 
 type roleUsage struct {
@@ -133,6 +134,11 @@ func (a *Agent) measure(visible func(role string) bool) {
 	}
 	for _, r := range a.roles {
 		a.Add(r.Usage, 1)
+	}
+	if a.Status == "active" {
+		a.Idle = a.Total
+		a.Idle.add(a.Used, -1)
+		a.Idle.add(a.Offered, -1)
 	}
 }
 

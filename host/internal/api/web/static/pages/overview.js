@@ -1,46 +1,49 @@
-import { count, number, sum, words } from '../format.js';
+import { usePoll } from '../api.js';
+import { count, number, words } from '../format.js';
 import { html } from '../html.js';
 import { useLive } from '../live.js';
-import { Ago, Capacity, Card, Facts, Head, Notice, Waiting, tone, useNow } from '../parts.js';
+import { Ago, Capacity, Card, Facts, Head, Notice, Waiting, tone } from '../parts.js';
 import { link } from '../route.js';
 import { Table } from '../table.js';
-import { useFileDifferences } from './clusterfile.js';
 import { FirstQuotas } from './quota.js';
 import { Shares } from './roles.js';
 import { noTasks, taskColumns } from './tasks.js';
 
-const recently = 15 * 60_000;
-const are = (n, noun, state) => `${count(n, noun)} ${n === 1 ? 'is' : 'are'} ${state}.`;
+const headlines = { Problems: ['bad', 'Problem:'], Warnings: ['warn', 'Warning:'], Unknown: ['warn', 'Unknown:'], Notes: ['busy', 'Note:'] };
+// places has the page that says more about a line. The first match counts.
+const places = [[/^team \S+ volume /, 'volumes'], [/^(services|team) /, 'jobs'], [/mezzo plugin/, 'plugins'], [/\bagents?\b/, 'agents']];
 
-// problems lists what is wrong, the worst first: a tone, a headline, what it means, and where to look.
-function problems(data, session, quotas, now) {
-  const some = (tone, noun, state, meaning) => {
+// findings returns the lines of `mezzo status`: a tone, a headline, a text, and where to look.
+function findings({ data, error }) {
+  if (error) return [['bad', 'Problem:', `the cluster's health is unknown: ${error.message}`]];
+  if (!data) return [['busy', 'Checking the cluster\'s health…']];
+  const lists = { ...data, Unknown: data.UnknownAgents && [`the plugins of ${count(data.UnknownAgents.length, 'agent')}, which didn't answer`] };
+  return Object.entries(headlines).flatMap(([list, headline]) => (lists[list] ?? []).map(text => {
+    const page = places.find(([pattern]) => pattern.test(text))?.[1];
+    return [...headline, text, page && link([page])];
+  }));
+}
+
+// setbacks returns what holds up the viewer's frameworks and tasks. None of it makes the cluster unhealthy.
+function setbacks(data, quotas) {
+  const some = (noun, state, meaning) => {
     const n = data[`${noun}s`][state];
-    return n && [tone, are(n, noun, state), meaning, link([`${noun}s`], { state })];
+    return n && ['warn', `${count(n, noun)} ${n === 1 ? 'is' : 'are'} ${state}.`, meaning, link([`${noun}s`], { state })];
   };
-  const { failure } = data;
   return [
-    ...(session.problems ?? []).map(text => ['bad', 'The master has a problem:', text, link(['plugins'])]),
-    !sum(Object.values(data.agents)) && ['warn', 'No agents are registered.', 'Tasks have nowhere to run.', link(['agents'])],
-    some('bad', 'agent', 'unreachable', 'Tasks there may or may not be running.'),
-    some('bad', 'agent', 'refusing', 'No new tasks can start there. Each agent\'s page says why.'),
-    some('warn', 'agent', 'disconnected', 'Nothing there is offered for now.'),
-    some('warn', 'agent', 'recovering', 'The master is waiting to hear what runs there.'),
-    some('warn', 'agent', 'draining', 'Tasks there are being killed.'),
-    some('warn', 'framework', 'disconnected', 'Tasks keep running until the failover timeout.'),
+    some('framework', 'disconnected', 'Tasks keep running until the failover timeout.'),
     quotas?.blocked && ['warn', `${count(quotas.blocked, 'guarantee')} can't be met.`, quotas.quotas[0].shortfall, link(['roles'])],
-    some('warn', 'task', 'unhealthy', 'The latest health check failed.'),
-    failure?.at > now - recently && ['warn', html`Task ${failure.name} failed <${Ago} at=${failure.at} />.`, failure.message, link(['tasks'], { state: 'failed' })],
+    some('task', 'unhealthy', 'The latest health check failed.'),
   ].filter(Boolean);
 }
 
-function Problems({ data, session, quotas }) {
-  const differences = useFileDifferences(), isNote = ([tone]) => tone === 'note';
-  const all = [...differences.filter(d => !isNote(d)), ...problems(data, session, quotas, useNow(30_000))];
+function Problems({ status, data, quotas }) {
+  const all = [...findings(status), ...setbacks(data, quotas)];
+  const fine = status.data && all.every(([tone]) => tone === 'busy');
   return html`<div class="problems">
-    ${!all.length && html`<${Notice} tone="good"><b>Nothing needs your attention.</b><//>`}
-    ${[...all, ...differences.filter(isNote)].map(([tone, headline, meaning, href]) => html`
-      <${Notice} tone=${tone === 'note' ? 'busy' : tone}>${href ? html`<a href=${href}>${headline}</a>` : html`<b>${headline}</b>`} ${meaning}<//>`)}
+    ${fine && html`<${Notice} tone="good"><b>Nothing needs your attention.</b><//>`}
+    ${all.map(([tone, headline, text, href]) => html`
+      <${Notice} tone=${tone}>${href ? html`<a href=${href}>${headline}</a>` : html`<b>${headline}</b>`} ${text}<//>`)}
   </div>`;
 }
 
@@ -53,6 +56,7 @@ export function Overview({ session }) {
   const { data, error } = useLive('overview');
   const latest = useLive('tasks', { size: 8 });
   const quotas = useLive('quotas').data;
+  const status = usePoll('/ui/problems');
   if (!data || !session) return html`<${Head} title="Overview" /><${Waiting} error=${error} />`;
   const { tasks, agents, frameworks } = data;
   const running = (tasks.running ?? 0) + (tasks.unhealthy ?? 0);
@@ -60,7 +64,7 @@ export function Overview({ session }) {
     <${Head} title="Overview" about="${count(running, 'task')} running in a cluster of ${count(agents.active ?? 0, 'active agent')}.">
       <a class="button" href=${link(['topology'])}>See what runs where</a>
     <//>
-    <${Problems} data=${data} session=${session} quotas=${quotas} />
+    <${Problems} status=${status} data=${data} quotas=${quotas} />
     <${Capacity} ...${data.capacity} />
     <div class="columns">
       <${Card} title="Share of each role" more=${html`<a href=${link(['roles'])}>All roles</a>`}><${Shares} roles=${data.roles} /><//>
