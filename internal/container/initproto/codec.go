@@ -1,128 +1,116 @@
 package initproto
 
-// writer appends values: integers as base-128 varints, strings and lists after their length.
-type writer struct{ b []byte }
+import "encoding/binary"
 
-func (w *writer) uint(v uint64) {
-	for v >= 0x80 {
-		w.b = append(w.b, byte(v)|0x80)
-		v >>= 7
-	}
-	w.b = append(w.b, byte(v))
-}
-
-func (w *writer) bool(v bool) {
-	if v {
-		w.uint(1)
-	} else {
-		w.uint(0)
-	}
-}
-
-func (w *writer) str(s string) {
-	w.uint(uint64(len(s)))
-	w.b = append(w.b, s...)
-}
-
-func (w *writer) strs(list []string) {
-	w.uint(uint64(len(list)))
-	for _, s := range list {
-		w.str(s)
-	}
-}
-
-func (w *writer) capabilities(c *Capabilities) {
-	w.bool(c != nil)
-	if c == nil {
-		return
-	}
-	for _, set := range [...]uint64{c.Bounding, c.Effective, c.Inheritable, c.Permitted, c.Ambient} {
-		w.uint(set)
-	}
-	w.bool(c.NoRoot)
-}
-
-// reader reads values from the front of b. After an error, bad is true and all values are zero.
-type reader struct {
-	b   []byte
+// codec writes or reads values: integers as base-128 varints, strings and lists after their length. Its methods take pointers, so
+// that one list of a type's fields serves both directions. Writing never changes a value.
+type codec struct {
+	// b has the bytes that were written, or those that are left to read.
+	b       []byte
+	reading bool
+	// bad is set after an error in reading. All further values are then zero.
 	bad bool
 }
 
-func (r *reader) uint() uint64 {
-	var v uint64
-	for shift := uint(0); shift < 64 && len(r.b) > 0; shift += 7 {
-		c := r.b[0]
-		r.b = r.b[1:]
-		v |= uint64(c&0x7f) << shift
-		if c < 0x80 {
-			if shift == 63 && c > 1 {
-				break
-			}
-			return v
-		}
-	}
-	r.fail()
-	return 0
+// encode appends a value's encoding to dst. fields is the codec's method for the value's type.
+func encode[T any](dst []byte, value *T, fields func(*codec, *T)) []byte {
+	c := codec{b: dst}
+	fields(&c, value)
+	return c.b
 }
 
-func (r *reader) uint32() uint32 {
-	v := r.uint()
-	if v > 0xffffffff {
-		r.fail()
+// decode reads a value from the front of b, and ignores the bytes after it.
+func decode[T any](b []byte, fields func(*codec, *T)) (T, error) {
+	var value, zero T
+	c := codec{b: b, reading: true}
+	fields(&c, &value)
+	if c.bad {
+		return zero, errMalformed
+	}
+	return value, nil
+}
+
+// number writes v and returns it, or reads a number and returns that. Reading fails if the number is greater than most.
+func (c *codec) number(v, most uint64) uint64 {
+	if !c.reading {
+		c.b = binary.AppendUvarint(c.b, v)
+		return v
+	}
+	v, size := binary.Uvarint(c.b)
+	if size <= 0 || v > most {
+		c.fail()
 		return 0
 	}
-	return uint32(v)
+	c.b = c.b[size:]
+	return v
 }
 
-func (r *reader) bool() bool {
-	v := r.uint()
-	if v > 1 {
-		r.fail()
+// store sets a field, unless the codec is writing.
+func store[T any](c *codec, field *T, value T) {
+	if c.reading {
+		*field = value
 	}
-	return v == 1
 }
 
-// count reads the length of a list. A length greater than the number of remaining bytes is an error, so a malformed plan
-// can't make mezzo-init allocate much memory.
-func (r *reader) count() int {
-	v := r.uint()
-	if v > uint64(len(r.b)) {
-		r.fail()
+func (c *codec) uint(v *uint64) { store(c, v, c.number(*v, 1<<64-1)) }
+
+func (c *codec) uint32(v *uint32) {
+	store(c, v, uint32(c.number(uint64(*v), 1<<32-1))) //nolint:gosec // number has checked the range
+}
+
+func (c *codec) bool(v *bool) {
+	var bit uint64
+	if *v {
+		bit = 1
+	}
+	store(c, v, c.number(bit, 1) == 1)
+}
+
+// length writes or reads the length of a string or a list. A length greater than the number of remaining bytes is an error, so a
+// malformed plan can't make mezzo-init allocate much memory.
+func (c *codec) length(n int) int {
+	v := c.number(uint64(n), 1<<31-1) //nolint:gosec // not negative
+	if c.reading && v > uint64(len(c.b)) {
+		c.fail()
 		return 0
 	}
-	return int(v) //nolint:gosec // at most len(r.b)
+	return int(v) //nolint:gosec // a length
 }
 
-func (r *reader) str() string {
-	n := r.count()
-	s := string(r.b[:n])
-	r.b = r.b[n:]
-	return s
-}
-
-func (r *reader) strs() []string {
-	n := r.count()
-	if n == 0 {
-		return nil
-	}
-	list := make([]string, 0, n)
-	for range n {
-		list = append(list, r.str())
-	}
-	return list
-}
-
-func (r *reader) capabilities() *Capabilities {
-	if !r.bool() || r.bad {
-		return nil
-	}
-	return &Capabilities{
-		Bounding: r.uint(), Effective: r.uint(), Inheritable: r.uint(), Permitted: r.uint(), Ambient: r.uint(), NoRoot: r.bool(),
+func (c *codec) str(s *string) {
+	n := c.length(len(*s))
+	if c.reading {
+		*s, c.b = string(c.b[:n]), c.b[n:]
+	} else {
+		c.b = append(c.b, *s...)
 	}
 }
 
-func (r *reader) fail() {
-	r.b, r.bad = nil, true
+func (c *codec) strs(all *[]string) { list(c, all, c.str) }
+
+// list writes or reads a list. An empty one is read as nil.
+func list[T any](c *codec, items *[]T, fields func(*T)) {
+	if n := c.length(len(*items)); c.reading && n > 0 {
+		*items = make([]T, n)
+	}
+	for i := range *items {
+		fields(&(*items)[i])
+	}
+}
+
+// optional writes or reads a value that may be nil.
+func optional[T any](c *codec, value **T, fields func(*T)) {
+	present := *value != nil
+	c.bool(&present)
+	if !present {
+		return
+	}
+	store(c, value, new(T))
+	fields(*value)
+}
+
+func (c *codec) fail() {
+	c.b, c.bad = nil, true
 }
 
 func putUint32(b []byte, v uint32) {

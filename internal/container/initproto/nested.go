@@ -62,25 +62,10 @@ type Rotation struct {
 }
 
 // HostRequest returns the request to start a guest.
-func HostRequest(g Guest) Message {
-	var w writer
-	w.str(g.ID)
-	w.str(g.Program)
-	w.uint(g.Flags)
-	w.uint(g.Rotation.Size)
-	w.uint(uint64(g.Rotation.Files))
-	return Request(Host, w.b)
-}
+func HostRequest(g Guest) Message { return Request(Host, encode(nil, &g, (*codec).guest)) }
 
 // ParseGuest reads the body of Host.
-func ParseGuest(b []byte) (Guest, error) {
-	r := reader{b: b}
-	g := Guest{ID: r.str(), Program: r.str(), Flags: r.uint(), Rotation: Rotation{r.uint(), r.uint32()}}
-	if r.bad {
-		return Guest{}, errMalformed
-	}
-	return g, nil
-}
+func ParseGuest(b []byte) (Guest, error) { return decode(b, (*codec).guest) }
 
 // Nesting is a container's place among others.
 type Nesting struct {
@@ -111,28 +96,31 @@ type Streams struct {
 	Rotation      Rotation
 }
 
-func (w *writer) nesting(n Nesting) {
-	w.bool(n.Idle)
-	w.bool(n.Visit)
-	w.str(n.Cgroup)
-	w.str(n.Note)
-	w.str(n.ParentDir)
-	w.str(n.ParentMounts)
+func (c *codec) guest(g *Guest) {
+	c.str(&g.ID)
+	c.str(&g.Program)
+	c.uint(&g.Flags)
+	c.rotation(&g.Rotation)
 }
 
-func (r *reader) nesting() Nesting {
-	return Nesting{Idle: r.bool(), Visit: r.bool(), Cgroup: r.str(), Note: r.str(), ParentDir: r.str(), ParentMounts: r.str()}
+func (c *codec) rotation(r *Rotation) {
+	c.uint(&r.Size)
+	c.uint32(&r.Files)
 }
 
-func (w *writer) streams(s Streams) {
-	w.bool(s.Stdin)
-	w.bool(s.Terminal)
-	w.uint(uint64(s.Rows))
-	w.uint(uint64(s.Columns))
-	w.uint(s.Rotation.Size)
-	w.uint(uint64(s.Rotation.Files))
+func (c *codec) nesting(n *Nesting) {
+	c.bool(&n.Idle)
+	c.bool(&n.Visit)
+	c.str(&n.Cgroup)
+	c.str(&n.Note)
+	c.str(&n.ParentDir)
+	c.str(&n.ParentMounts)
 }
 
-func (r *reader) streams() Streams {
-	return Streams{Stdin: r.bool(), Terminal: r.bool(), Rows: r.uint32(), Columns: r.uint32(), Rotation: Rotation{r.uint(), r.uint32()}}
+func (c *codec) streams(s *Streams) {
+	c.bool(&s.Stdin)
+	c.bool(&s.Terminal)
+	c.uint32(&s.Rows)
+	c.uint32(&s.Columns)
+	c.rotation(&s.Rotation)
 }

@@ -9,17 +9,18 @@ const MaxProbeOutput = 200
 
 // OutputProbeRequest returns the request to run a probe and keep the end of its output.
 func OutputProbeRequest(index uint32, quiet bool) Message {
-	var w writer
-	w.uint(uint64(index))
-	w.bool(quiet)
-	return Message{Version: 6, Kind: OutputProbe, Body: w.b}
+	var c codec
+	c.uint32(&index)
+	c.bool(&quiet)
+	return Message{Version: 6, Kind: OutputProbe, Body: c.b}
 }
 
 // ParseOutputProbe reads the body of OutputProbe.
 func ParseOutputProbe(b []byte) (index uint32, quiet bool, err error) {
-	r := reader{b: b}
-	index, quiet = r.uint32(), r.bool()
-	if r.bad {
+	c := codec{b: b, reading: true}
+	c.uint32(&index)
+	c.bool(&quiet)
+	if c.bad {
 		return 0, false, errMalformed
 	}
 	return index, quiet, nil

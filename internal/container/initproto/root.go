@@ -31,42 +31,23 @@ type Device struct {
 	UID, GID uint32
 }
 
-func (w *writer) root(r *Root) {
-	w.bool(r != nil)
-	if r == nil {
-		return
-	}
-	w.mounts(r.Mounts)
-	w.str(r.At)
-	w.str(r.Sandbox)
-	w.str(r.Dir)
-	w.strs(r.Volumes)
-	w.bool(r.Trusted)
-	w.hooks(r.Start)
-	w.uint(uint64(len(r.Devices)))
-	for _, d := range r.Devices {
-		w.str(d.Path)
-		w.uint(uint64(d.Mode))
-		w.uint(d.Number)
-		w.uint(uint64(d.UID))
-		w.uint(uint64(d.GID))
-	}
-	w.bool(r.Privileged)
-	w.bool(r.ReadOnly)
+func (c *codec) root(r *Root) {
+	list(c, &r.Mounts, c.mount)
+	c.str(&r.At)
+	c.str(&r.Sandbox)
+	c.str(&r.Dir)
+	c.strs(&r.Volumes)
+	c.bool(&r.Trusted)
+	list(c, &r.Start, c.hook)
+	list(c, &r.Devices, c.device)
+	c.bool(&r.Privileged)
+	c.bool(&r.ReadOnly)
 }
 
-func (r *reader) root() *Root {
-	if !r.bool() {
-		return nil
-	}
-	root := &Root{
-		Mounts: r.mounts(), At: r.str(), Sandbox: r.str(), Dir: r.str(), Volumes: r.strs(),
-		Trusted: r.bool(), Start: r.hooks(),
-	}
-	for range r.count() {
-		root.Devices = append(root.Devices, Device{Path: r.str(), Mode: r.uint32(), Number: r.uint(), UID: r.uint32(), GID: r.uint32()})
-	}
-	root.Privileged = r.bool()
-	root.ReadOnly = r.bool()
-	return root
+func (c *codec) device(d *Device) {
+	c.str(&d.Path)
+	c.uint32(&d.Mode)
+	c.uint(&d.Number)
+	c.uint32(&d.UID)
+	c.uint32(&d.GID)
 }

@@ -20,21 +20,16 @@ type Stopping struct {
 
 // StopRequest returns the request to start a grace period.
 func StopRequest(s Stopping) Message {
-	var w writer
-	w.str(s.Guest)
-	w.uint(uint64(s.Signal))
-	w.bool(s.Told)
-	return Message{Version: 5, Kind: Stop, Body: w.b}
+	return Message{Version: 5, Kind: Stop, Body: encode(nil, &s, (*codec).stopping)}
 }
 
 // ParseStopping reads the body of Stop.
-func ParseStopping(b []byte) (Stopping, error) {
-	r := reader{b: b}
-	s := Stopping{Guest: r.str(), Signal: r.uint32(), Told: r.bool()}
-	if r.bad {
-		return Stopping{}, errMalformed
-	}
-	return s, nil
+func ParseStopping(b []byte) (Stopping, error) { return decode(b, (*codec).stopping) }
+
+func (c *codec) stopping(s *Stopping) {
+	c.str(&s.Guest)
+	c.uint32(&s.Signal)
+	c.bool(&s.Told)
 }
 
 // QuietProbeRequest returns the request to run a probe without output.

@@ -27,22 +27,11 @@ func (p *Plan) MachineID(id uint32) int {
 	return int(p.Users.First) + int(id)
 }
 
-func (w *writer) users(u *Users) {
-	w.bool(u != nil)
-	if u == nil {
-		return
-	}
-	w.uint(uint64(u.First))
-	w.str(u.Mapping)
-	w.str(u.Existing)
-	w.str(u.Images)
-	w.bool(u.Confined)
-	w.bool(u.NoSetID)
-}
-
-func (r *reader) users() *Users {
-	if !r.bool() {
-		return nil
-	}
-	return &Users{First: r.uint32(), Mapping: r.str(), Existing: r.str(), Images: r.str(), Confined: r.bool(), NoSetID: r.bool()}
+func (c *codec) users(u *Users) {
+	c.uint32(&u.First)
+	c.str(&u.Mapping)
+	c.str(&u.Existing)
+	c.str(&u.Images)
+	c.bool(&u.Confined)
+	c.bool(&u.NoSetID)
 }
