@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/mesosjson"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -81,7 +81,7 @@ func (p *eventPrinter) print(e *master.Event) error {
 		if err != nil {
 			return err
 		}
-		line = display.EscapeJSON(string(data))
+		line = cmdline.EscapeJSON(string(data))
 	}
 	_, err := fmt.Fprintln(p.w, line)
 	return err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
@@ -112,7 +112,7 @@ func (f *killFlags) kill(cmd *cobra.Command, o *Options, c *client.Client, names
 		}
 	}
 	if o.Output == "json" {
-		failures = append(failures, display.PrintJSON(cmd.OutOrStdout(), ended))
+		failures = append(failures, cmdline.PrintJSON(cmd.OutOrStdout(), ended))
 	}
 	return errors.Join(failures...)
 }

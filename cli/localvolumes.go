@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/mezzo-cluster/mezzo/host/client"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/sdk"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
@@ -121,7 +121,7 @@ func (o *Options) changeLocalVolume(cmd *cobra.Command, change func(c *client.Cl
 				return fmt.Errorf("%s volume %s on %s: %w", cmd.Name(), args[1], host, err)
 			}
 			if o.Output == "json" {
-				return display.PrintJSON(cmd.OutOrStdout(), map[string]string{"hostname": host, "agent_id": id, "driver": *driver, "name": args[1], "result": done})
+				return cmdline.PrintJSON(cmd.OutOrStdout(), map[string]string{"hostname": host, "agent_id": id, "driver": *driver, "name": args[1], "result": done})
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), Escape(host+": volume "+args[1]+" "+done))
 			return nil

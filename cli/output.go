@@ -11,7 +11,6 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"github.com/mezzo-cluster/mezzo/internal/cmdline"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/table"
 )
 
@@ -52,7 +51,7 @@ func (r *Rows) Fact(name, value string) {
 // Print writes the rows in the format that --output selects.
 func (o *Options) Print(w io.Writer, r Rows) error {
 	if o.Output == "json" {
-		return display.PrintJSON(w, r.Value)
+		return cmdline.PrintJSON(w, r.Value)
 	}
 	r.colors = paletteOf(w)
 	_, err := io.WriteString(w, r.table(o.Output == "wide"))

@@ -10,7 +10,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/user"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 )
 
 // minSecret is the minimum length of a user-chosen secret, in characters.
@@ -78,7 +78,7 @@ func (s newSecret) show(cmd *cobra.Command, o *cli.Options, name, done string) e
 		shown, done = s.text, done+" This is the secret, which can't be shown again:"
 	}
 	if o.Output == "json" {
-		return display.PrintJSON(cmd.OutOrStdout(), struct {
+		return cmdline.PrintJSON(cmd.OutOrStdout(), struct {
 			Name   string `json:"name"`
 			Secret string `json:"secret,omitempty"`
 		}{name, shown})

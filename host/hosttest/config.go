@@ -2,6 +2,7 @@ package hosttest
 
 import (
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/localca"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 )
 
@@ -17,7 +18,7 @@ type (
 
 // Aliases that let tests load configurations and create certificates.
 var (
-	InitCA             = certificate.Init
+	InitCA             = localca.Init
 	ConfigBlocks       = config.Blocks
 	LoadConfig         = config.Load
 	LoadUnlockedConfig = config.LoadUnlocked

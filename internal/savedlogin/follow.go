@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca/succession"
 )
 
 // dialTime is the limit for connecting to one server, so that a client soon tries the next.
@@ -24,7 +25,7 @@ func (l Login) transport(settings *tls.Config) http.RoundTripper {
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTime}, Config: settings.Clone()}
 		conn, err := dialer.DialContext(ctx, network, address)
-		next := clusterca.Successor(settings.RootCAs, chainOf(conn, err))
+		next := succession.Follow(settings.RootCAs, chainOf(conn, err))
 		if next == nil {
 			return conn, err
 		}

@@ -27,7 +27,6 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/audit"
-	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 	"github.com/mezzo-cluster/mezzo/internal/server/origin"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
@@ -220,7 +219,7 @@ func (s *Server) serveTeam(w http.ResponseWriter, r *http.Request) error {
 		r.Body = steadyBody{r.Body, ctx, http.NewResponseController(w)}
 	}
 	if isExport(r) || r.URL.Path == api.ImportPath {
-		go listener.CloseIfSilent(ctx, watchdog.PeerTimeout)
+		go closeIfSilent(ctx, watchdog.PeerTimeout)
 	}
 	return s.admitted(payer(who, standing, t), s.onLeader(t.serve))(w, r.WithContext(ctx))
 }

@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/table"
 )
 
@@ -35,7 +35,7 @@ func (a *app) show(value any, plain func()) error {
 		plain()
 		return nil
 	}
-	return display.PrintJSON(os.Stdout, value)
+	return cmdline.PrintJSON(os.Stdout, value)
 }
 
 // fetch gets a path from the scheduler, and shows the answer.

@@ -218,7 +218,7 @@ func (c *Config) serveAPI(ctx context.Context, group *errgroup.Group, t *teams, 
 		return err
 	}
 	web := server.New(context.WithoutCancel(ctx), requests.Wrap(handler), server.DefaultLimits(), log)
-	web.ConnState, web.ConnContext = listener.ConnState, listener.ConnContext
+	web.ConnState, web.ConnContext = listener.ConnState, apiserver.ConnContext
 	if c.OwnerOnly {
 		owner.Protect(web, l, log)
 	}

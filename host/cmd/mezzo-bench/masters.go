@@ -27,6 +27,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/client"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/localca"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/daemon"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/raftstore"
@@ -192,11 +193,11 @@ func (m *masters) block(dir string) (text string, err error) {
 
 // secure creates one certificate for everybody, and returns the tls block.
 func (m *masters) secure(dir string) (string, error) {
-	if _, err := certificate.Init(dir, []certificate.Machine{{"bench", "127.0.0.1"}}, time.Now()); err != nil {
+	if _, err := localca.Init(dir, []certificate.Machine{{"bench", "127.0.0.1"}}, time.Now()); err != nil {
 		return "", err
 	}
 	file := func(name string) string { return filepath.Join(dir, "bench", name) }
-	t := &config.TLS{CertFile: file(certificate.CertFile), KeyFile: file(certificate.KeyFile), CAFile: file(certificate.CAFile)}
+	t := &config.TLS{CertFile: file(localca.CertFile), KeyFile: file(localca.KeyFile), CAFile: file(localca.CAFile)}
 	pair, pairErr := tls.LoadX509KeyPair(t.CertFile, t.KeyFile)
 	ca, err := os.ReadFile(t.CAFile)
 	pool := x509.NewCertPool()

@@ -10,7 +10,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/cli/migrate"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
-	"github.com/mezzo-cluster/mezzo/internal/encoding/display"
+	"github.com/mezzo-cluster/mezzo/internal/cmdline"
 )
 
 func newMigrate(o *cli.Options) *cobra.Command {
@@ -57,7 +57,7 @@ func runMigration(o *cli.Options, cmd *cobra.Command, what migrate.Options) erro
 		return err
 	}
 	if o.Output == "json" {
-		err = display.PrintJSON(cmd.OutOrStdout(), m.Report)
+		err = cmdline.PrintJSON(cmd.OutOrStdout(), m.Report)
 	} else {
 		_, err = fmt.Fprint(cmd.OutOrStdout(), m.Report)
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/mezzo-cluster/mezzo/cli"
+	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/pluginlock"
 	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
@@ -197,7 +198,7 @@ func parseVersioned(argument string, r artifact.Registry) (artifact.Place, strin
 	if err = cmp.Or(err, artifact.CheckVersion(argument[colon+1:])); err != nil {
 		return place, "", cli.UsageError{Err: err}
 	}
-	r.DockerConfig = artifact.OwnCredentials()
+	r.DockerConfig = pluginlock.OwnCredentials()
 	place.Registry = r
 	return place, argument[colon+1:], nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/cli"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/localca"
 )
 
 func newTLS(o *cli.Options) *cobra.Command {
@@ -40,7 +41,7 @@ file. Certificates are valid for one year; to renew one, remove its folder and r
 			if err != nil {
 				return err
 			}
-			w, err := certificate.Init(dir, machines, time.Now())
+			w, err := localca.Init(dir, machines, time.Now())
 			if err != nil {
 				return fmt.Errorf("create certificates: %w", err)
 			}
@@ -83,10 +84,10 @@ func machines(hosts []string) ([]certificate.Machine, error) {
 }
 
 // printCertificates prints where the certificates are and what to do with them.
-func printCertificates(w io.Writer, c *certificate.Written) error {
+func printCertificates(w io.Writer, c *localca.Written) error {
 	var b strings.Builder
 	if c.NewCA {
-		fmt.Fprintf(&b, "Created a CA in %s. Keep %s secret: whoever has it can join the cluster.\n", c.Dir, certificate.CAKeyFile)
+		fmt.Fprintf(&b, "Created a CA in %s. Keep %s secret: whoever has it can join the cluster.\n", c.Dir, localca.CAKeyFile)
 	} else {
 		fmt.Fprintf(&b, "Used the CA in %s.\n", c.Dir)
 	}
@@ -102,7 +103,7 @@ Copy the files of each folder to /etc/mezzo/tls on that machine. Then add this t
     key_file  = "/etc/mezzo/tls/%s"
     ca_file   = "/etc/mezzo/tls/%s"
   }
-`, certificate.CertFile, certificate.KeyFile, certificate.CAFile)
+`, localca.CertFile, localca.KeyFile, localca.CAFile)
 	_, err := io.WriteString(w, b.String())
 	return err
 }

@@ -86,16 +86,3 @@ func (p Place) put(ctx context.Context, files signed, st *Statement, program fun
 	job := Job{Repository: p.Address, Version: st.Version, Push: filepath.Join(dir, st.Version), Registry: p.Registry}
 	return job.run(ctx, func(io.Reader) error { return nil })
 }
-
-// OwnCredentials returns the path of the file that `docker login` writes for this user, or "" if there is none.
-func OwnCredentials() string {
-	dir := os.Getenv("DOCKER_CONFIG")
-	if home, err := os.UserHomeDir(); dir == "" && err == nil {
-		dir = filepath.Join(home, ".docker")
-	}
-	file, _ := filepath.Abs(filepath.Join(dir, "config.json"))
-	if _, err := os.Stat(file); dir == "" || err != nil {
-		return ""
-	}
-	return file
-}

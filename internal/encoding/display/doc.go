@@ -1,3 +1,3 @@
-// Package display prepares text for people: it shortens long texts and lists, suggests the name that someone has misspelled, and prints JSON
-// that is safe for a terminal. It imports no other package of Mezzo.
+// Package display prepares text for people: it shortens long texts and lists, and suggests the name that someone has misspelled.
+// It imports no other package of Mezzo.
 package display

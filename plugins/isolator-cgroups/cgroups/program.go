@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/bpf"
 )
 
 // In version 2, a small BPF program decides about devices. The kernel runs it each time that a process of the cgroup opens
@@ -102,10 +102,10 @@ func loadProgram(program []instruction) (*os.File, error) {
 		kind: unix.BPF_PROG_TYPE_CGROUP_DEVICE, count: uint32(len(program)), //nolint:gosec // a plan has at most 1,000 devices
 		code: uint64(uintptr(unsafe.Pointer(&program[0]))), license: uint64(uintptr(unsafe.Pointer(&license[0]))),
 	}
-	fd, err := kernel.BPF(unix.BPF_PROG_LOAD, &attributes)
+	fd, err := bpf.Call(unix.BPF_PROG_LOAD, &attributes)
 	if errors.Is(err, unix.EPERM) { // before Linux 5.11, programs count as locked memory
 		_ = unix.Setrlimit(unix.RLIMIT_MEMLOCK, &unix.Rlimit{Cur: unix.RLIM_INFINITY, Max: unix.RLIM_INFINITY})
-		fd, err = kernel.BPF(unix.BPF_PROG_LOAD, &attributes)
+		fd, err = bpf.Call(unix.BPF_PROG_LOAD, &attributes)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("load a BPF program that controls devices: %w", err)
@@ -123,7 +123,7 @@ func attach(program *os.File, folder string) error {
 	attributes := struct{ cgroup, program, kind, flags, replaced uint32 }{
 		uint32(cgroup.Fd()), uint32(program.Fd()), unix.BPF_CGROUP_DEVICE, unix.BPF_F_ALLOW_MULTI, 0, //nolint:gosec // file descriptors are small
 	}
-	if _, err := kernel.BPF(unix.BPF_PROG_ATTACH, &attributes); err != nil {
+	if _, err := bpf.Call(unix.BPF_PROG_ATTACH, &attributes); err != nil {
 		return fmt.Errorf("control the devices of cgroup %s: %w", folder, err)
 	}
 	return nil

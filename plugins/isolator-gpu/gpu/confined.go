@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/bpf"
 )
 
 // devicesLimited reports whether one of a container's cgroups limits which devices it can use.
@@ -43,7 +43,7 @@ func devicePrograms(folder string) (uint32, error) {
 		ids                           uint64
 		count, _                      uint32
 	}{cgroup: uint32(cgroup.Fd()), kind: unix.BPF_CGROUP_DEVICE} //nolint:gosec // file descriptors are small
-	if _, err := kernel.BPF(unix.BPF_PROG_QUERY, &query); err != nil {
+	if _, err := bpf.Call(unix.BPF_PROG_QUERY, &query); err != nil {
 		return 0, fmt.Errorf("look for limits on the devices of cgroup %s: %w", folder, err)
 	}
 	return query.count, nil

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/bpf"
 )
 
 // newCgroup makes a cgroup of the test below a hierarchy. It returns false if the machine doesn't have that.
@@ -42,7 +42,7 @@ func limitDevices(t *testing.T, folder string) {
 		kind, count   uint32
 		code, license uint64
 	}{unix.BPF_PROG_TYPE_CGROUP_DEVICE, 2, uint64(uintptr(unsafe.Pointer(&program[0]))), uint64(uintptr(unsafe.Pointer(&license[0])))}
-	fd, err := kernel.BPF(unix.BPF_PROG_LOAD, &load)
+	fd, err := bpf.Call(unix.BPF_PROG_LOAD, &load)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func limitDevices(t *testing.T, folder string) {
 	}
 	defer cgroup.Close()
 	attach := struct{ cgroup, program, kind, flags, replaced uint32 }{uint32(cgroup.Fd()), uint32(fd), unix.BPF_CGROUP_DEVICE, 0, 0}
-	if _, err := kernel.BPF(unix.BPF_PROG_ATTACH, &attach); err != nil {
+	if _, err := bpf.Call(unix.BPF_PROG_ATTACH, &attach); err != nil {
 		t.Fatal(err)
 	}
 }

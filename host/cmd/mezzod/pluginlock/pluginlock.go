@@ -12,7 +12,6 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/mezzo-cluster/mezzo/host/internal/artifact"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
@@ -97,7 +96,7 @@ func describe(ctx context.Context, spec plugin.Spec) (d *plugin.Description, pla
 		d, err = inspect(ctx, spec)
 		return d, nil, err
 	}
-	spec.Source.Registry.DockerConfig = cmp.Or(spec.Source.Registry.DockerConfig, artifact.OwnCredentials())
+	spec.Source.Registry.DockerConfig = cmp.Or(spec.Source.Registry.DockerConfig, OwnCredentials())
 	d, st, err := admin.DescribeSigned(ctx, spec)
 	if err != nil {
 		return nil, nil, err
@@ -138,4 +137,17 @@ func inspect(ctx context.Context, spec plugin.Spec) (*plugin.Description, error)
 		return nil, fmt.Errorf("%w\nLocking runs it without privileges. If it needs them and you trust it, set sha256 in its block", err)
 	}
 	return d, nil
+}
+
+// OwnCredentials returns the path of the file that `docker login` writes for this user, or "" if there is none.
+func OwnCredentials() string {
+	dir := os.Getenv("DOCKER_CONFIG")
+	if home, err := os.UserHomeDir(); dir == "" && err == nil {
+		dir = filepath.Join(home, ".docker")
+	}
+	file, _ := filepath.Abs(filepath.Join(dir, "config.json"))
+	if _, err := os.Stat(file); dir == "" || err != nil {
+		return ""
+	}
+	return file
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/join"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/localca"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
@@ -23,9 +24,9 @@ import (
 
 // The files in a master's TLSDir.
 const (
-	CertFile = certificate.CertFile
-	KeyFile  = certificate.KeyFile
-	CAFile   = certificate.CAFile
+	CertFile = localca.CertFile
+	KeyFile  = localca.KeyFile
+	CAFile   = localca.CAFile
 )
 
 // Machine says where a machine keeps its keys and certificates. A machine with only an agent needs only WorkDir.

@@ -40,12 +40,12 @@ const expiresSoon = 30 * 24 * time.Hour
 
 // Check reads the files and returns all problems that prevent their use now, or will soon.
 func Check(f Files, u Use, now time.Time) []Problem {
-	cas, err := readCertificates(f.CA)
+	cas, err := ReadFile(f.CA)
 	caProblems := problem("ca_file", err)
 	if err == nil {
-		caProblems = checkCA(cas, now)
+		caProblems = CheckCA(cas, now)
 	}
-	chain, err := readCertificates(f.Cert)
+	chain, err := ReadFile(f.Cert)
 	if err != nil {
 		return append(problem("cert_file", err), caProblems...)
 	}
@@ -64,14 +64,14 @@ func Check(f Files, u Use, now time.Time) []Problem {
 // Expiry reads the files, and returns a function that gives the problems with their dates at some time.
 // It leaves out files that it can't read, which Check reports.
 func Expiry(f Files) func(now time.Time) []Problem {
-	chain, _ := readCertificates(f.Cert)
-	cas, _ := readCertificates(f.CA)
+	chain, _ := ReadFile(f.Cert)
+	cas, _ := ReadFile(f.CA)
 	return func(now time.Time) (problems []Problem) {
 		if len(chain) > 0 {
 			problems = checkDates("cert_file", chain[0], now)
 		}
 		if len(cas) > 0 {
-			problems = append(problems, checkCA(cas, now)...)
+			problems = append(problems, CheckCA(cas, now)...)
 		}
 		return problems
 	}
@@ -84,7 +84,8 @@ func problem(file string, err error) []Problem {
 	return []Problem{{File: file, Err: err}}
 }
 
-func readCertificates(path string) ([]*x509.Certificate, error) {
+// ReadFile returns the certificates in a PEM file. A file without any is an error.
+func ReadFile(path string) ([]*x509.Certificate, error) {
 	data, err := textfile.Read(path)
 	if err != nil {
 		return nil, err
@@ -106,8 +107,8 @@ func readCertificates(path string) ([]*x509.Certificate, error) {
 	return certs, nil
 }
 
-// checkCA checks that the file has a valid CA. The others may have expired, as after a change of CA.
-func checkCA(certs []*x509.Certificate, now time.Time) []Problem {
+// CheckCA checks that the file has a valid CA. The others may have expired, as after a change of CA.
+func CheckCA(certs []*x509.Certificate, now time.Time) []Problem {
 	var best []Problem
 	found := false
 	for _, c := range certs {

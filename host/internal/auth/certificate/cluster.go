@@ -24,7 +24,7 @@ import (
 type CA struct {
 	Certificate []byte `json:"certificate"`
 	Key         []byte `json:"key"`
-	// Links let clients of earlier CAs find this one (see clusterca.Successor). The newest comes first.
+	// Links let clients of earlier CAs find this one (see succession.Follow). The newest comes first.
 	Links [][]byte `json:"links,omitempty"`
 }
 
@@ -38,7 +38,7 @@ func (ca CA) Issue(public any, hosts Machine, now time.Time, lifetime time.Durat
 	if err := errors.Join(certErr, keyErr); err != nil {
 		return nil, fmt.Errorf("read the cluster's CA: %w", err)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, hosts.template(now, now.Add(lifetime)), cert, public, key)
+	der, err := x509.CreateCertificate(rand.Reader, hosts.Template(now, now.Add(lifetime)), cert, public, key)
 	if err != nil {
 		return nil, fmt.Errorf("sign certificate: %w", err)
 	}
@@ -56,7 +56,7 @@ func (ca CA) Renew(f Files, hosts Machine, now time.Time, lifetime time.Duration
 	if err := ca.addTo(f.CA); err != nil {
 		return false, err
 	}
-	if old, err := readCertificates(f.Cert); err == nil {
+	if old, err := ReadFile(f.Cert); err == nil {
 		_, mismatch := tls.LoadX509KeyPair(f.Cert, f.Key)
 		if !bytes.Equal(old[len(old)-1].Raw, ca.Certificate) {
 			_ = os.Remove(f.Key) // if the folder is read-only, Save reports that

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
-	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/clusterca/succession"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
 )
 
@@ -54,7 +54,7 @@ func signedBy(cert *x509.Certificate, cas []*x509.Certificate) bool {
 func trustOrFollow(cas *x509.CertPool, host string) *tls.Config {
 	verify := func(s tls.ConnectionState) error {
 		options := x509.VerifyOptions{DNSName: host, Roots: cas, Intermediates: certificate.SignedBy(s.PeerCertificates[1:]).CAs()}
-		if next := clusterca.Successor(cas, s.PeerCertificates); next != nil {
+		if next := succession.Follow(cas, s.PeerCertificates); next != nil {
 			options.Roots = cas.Clone()
 			options.Roots.AddCert(next)
 		}

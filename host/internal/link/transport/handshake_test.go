@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/localca"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/link"
@@ -18,12 +19,12 @@ import (
 func tlsOf(t *testing.T, name string) *config.TLS {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "tls")
-	if _, err := certificate.Init(dir, []certificate.Machine{{name, "127.0.0.1"}}, time.Now()); err != nil {
+	if _, err := localca.Init(dir, []certificate.Machine{{name, "127.0.0.1"}}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	return &config.TLS{
-		CertFile: filepath.Join(dir, name, certificate.CertFile), KeyFile: filepath.Join(dir, name, certificate.KeyFile),
-		CAFile: filepath.Join(dir, certificate.CAFile),
+		CertFile: filepath.Join(dir, name, localca.CertFile), KeyFile: filepath.Join(dir, name, localca.KeyFile),
+		CAFile: filepath.Join(dir, localca.CAFile),
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/localca"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth/tlsconfig"
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry/peer"
@@ -52,13 +53,13 @@ func newGreeter(t *testing.T, files *config.TLS, secret string) greeter {
 func TestAgentResumesSessionWithOtherMasters(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
-	if _, err := certificate.Init(dir, []certificate.Machine{{"master1", "127.0.0.1"}, {"master2"}, {"agent1"}}, time.Now()); err != nil {
+	if _, err := localca.Init(dir, []certificate.Machine{{"master1", "127.0.0.1"}, {"master2"}, {"agent1"}}, time.Now()); err != nil {
 		t.Fatal(err)
 	}
 	files := func(name string) *config.TLS {
 		return &config.TLS{
-			CertFile: filepath.Join(dir, name, certificate.CertFile), KeyFile: filepath.Join(dir, name, certificate.KeyFile),
-			CAFile: filepath.Join(dir, certificate.CAFile),
+			CertFile: filepath.Join(dir, name, localca.CertFile), KeyFile: filepath.Join(dir, name, localca.KeyFile),
+			CAFile: filepath.Join(dir, localca.CAFile),
 		}
 	}
 	f, err := NewFinder(&config.Agent{TLS: files("agent1")}, slog.Default())

@@ -1,6 +1,7 @@
 //go:build linux
 
-package kernel
+// Package bpf makes the bpf(2) system call.
+package bpf
 
 import (
 	"unsafe"
@@ -8,11 +9,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BPF runs a bpf(2) command. T only needs the leading fields of the command's struct in union bpf_attr; the rest are passed as zero.
+// Call runs a bpf(2) command. T only needs the leading fields of the command's struct in union bpf_attr; the rest are passed as zero.
 //
-// The kernel can write results beyond the size that it's given, as Linux 6.17 to 7.1 do for BPF_PROG_QUERY. So BPF passes
+// The kernel can write results beyond the size that it's given, as Linux 6.17 to 7.1 do for BPF_PROG_QUERY. So Call passes
 // a buffer as large as the whole union. Kernels with a smaller union accept the extra bytes as long as they're zero.
-func BPF[T any](command int, attributes *T) (uintptr, error) {
+func Call[T any](command int, attributes *T) (uintptr, error) {
 	union := struct {
 		known T
 		_     [256]byte

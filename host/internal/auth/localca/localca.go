@@ -1,4 +1,5 @@
-package certificate
+// Package localca keeps a CA in a folder, and issues the machines' certificates with it, for `mezzo tls init`. The daemons don't need it.
+package localca
 
 import (
 	"cmp"
@@ -11,13 +12,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 	"github.com/mezzo-cluster/mezzo/internal/sys/ownfolder"
 	"github.com/mezzo-cluster/mezzo/sdk/pemfile"
 )
@@ -31,24 +31,19 @@ const (
 	KeyFile   = "key.pem"
 )
 
-// How long certificates are valid. They start clockSkew early, for machines whose clocks are behind.
+// How long certificates are valid.
 const (
 	caValidity      = 10 * 365 * 24 * time.Hour
 	machineValidity = 365 * 24 * time.Hour
-	clockSkew       = time.Hour
 )
-
-// Machine lists the names and IP addresses that others use to reach a machine of the cluster. The first one is its
-// name.
-type Machine []string
 
 // Written describes what Init has written.
 type Written struct {
 	Dir string `json:"dir"`
 	// NewCA is false if Init used the CA that was already in the folder.
-	NewCA    bool      `json:"new_ca"`
-	Machines []Machine `json:"machines"`
-	Expires  time.Time `json:"expires"`
+	NewCA    bool                  `json:"new_ca"`
+	Machines []certificate.Machine `json:"machines"`
+	Expires  time.Time             `json:"expires"`
 }
 
 // authority signs certificates.
@@ -60,7 +55,7 @@ type authority struct {
 // Init creates a folder in dir for each machine, with the machine's certificate and key, and the CA's certificate. It
 // uses the CA in dir, or creates one if there is none. Init doesn't overwrite anything: if a machine's folder exists,
 // it returns an error and writes nothing.
-func Init(dir string, machines []Machine, now time.Time) (*Written, error) {
+func Init(dir string, machines []certificate.Machine, now time.Time) (*Written, error) {
 	for i, m := range machines {
 		if err := m.Check(); err != nil {
 			return nil, err
@@ -69,7 +64,7 @@ func Init(dir string, machines []Machine, now time.Time) (*Written, error) {
 		if _, err := os.Lstat(folder); err == nil {
 			return nil, fmt.Errorf("%s exists; to replace the certificate of %s, remove that folder first", folder, m[0])
 		}
-		if slices.ContainsFunc(machines[:i], func(other Machine) bool { return other[0] == m[0] }) {
+		if slices.ContainsFunc(machines[:i], func(other certificate.Machine) bool { return other[0] == m[0] }) {
 			return nil, fmt.Errorf("two machines are called %s", m[0])
 		}
 	}
@@ -92,25 +87,10 @@ func Init(dir string, machines []Machine, now time.Time) (*Written, error) {
 	return written, nil
 }
 
-var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?)*$`)
-
-// Check returns an error unless a certificate can have the names.
-func (m Machine) Check() error {
-	if len(m) == 0 {
-		return errors.New("a machine has no name")
-	}
-	for _, host := range m {
-		if net.ParseIP(host) == nil && !hostName.MatchString(host) {
-			return fmt.Errorf("%q is neither a host name nor an IP address", host)
-		}
-	}
-	return nil
-}
-
 // openAuthority reads the CA in a folder, or creates one.
 func openAuthority(dir string, now time.Time) (ca *authority, created bool, err error) {
 	certFile, keyFile := filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile)
-	certs, err := readCertificates(certFile)
+	certs, err := certificate.ReadFile(certFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		ca, err = newAuthority(certFile, keyFile, now)
 		return ca, true, err
@@ -126,7 +106,7 @@ func openAuthority(dir string, now time.Time) (ca *authority, created bool, err 
 	if !ok {
 		return nil, false, fmt.Errorf("%s is not the key of %s: %w", keyFile, certFile, cmp.Or(err, errors.New("it needs ECDSA")))
 	}
-	for _, p := range checkCA(certs[:1], now) {
+	for _, p := range certificate.CheckCA(certs[:1], now) {
 		if !p.Soon {
 			return nil, false, fmt.Errorf("%s: %w", certFile, p.Err)
 		}
@@ -137,7 +117,7 @@ func openAuthority(dir string, now time.Time) (ca *authority, created bool, err 
 func newAuthority(certFile, keyFile string, now time.Time) (*authority, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Mezzo CA"}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
-		KeyUsage: x509.KeyUsageCertSign, NotBefore: now.Add(-clockSkew), NotAfter: now.Add(caValidity),
+		KeyUsage: x509.KeyUsageCertSign, NotBefore: now.Add(-certificate.ClockSkew), NotAfter: now.Add(caValidity),
 	}
 	ca := &authority{cert: template}
 	key, der, err := ca.sign(template)
@@ -170,8 +150,8 @@ func (ca *authority) sign(template *x509.Certificate) (key *ecdsa.PrivateKey, de
 
 // write creates a machine's folder. The certificate is valid only for the listed hosts: with localhost in every one, any agent's key could pose
 // as the daemons on another machine's loopback address.
-func (ca *authority) write(dir string, m Machine, now, expires time.Time) error {
-	key, der, err := ca.sign(m.template(now, expires))
+func (ca *authority) write(dir string, m certificate.Machine, now, expires time.Time) error {
+	key, der, err := ca.sign(m.Template(now, expires))
 	if err != nil {
 		return err
 	}
@@ -182,25 +162,6 @@ func (ca *authority) write(dir string, m Machine, now, expires time.Time) error 
 		writeKey(filepath.Join(dir, KeyFile), key),
 		writePEM(filepath.Join(dir, CertFile), "CERTIFICATE", der, 0o644),
 		writePEM(filepath.Join(dir, CAFile), "CERTIFICATE", ca.cert.Raw, 0o644))
-}
-
-// template describes the machine's certificate.
-func (m Machine) template(now, expires time.Time) *x509.Certificate {
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: m[0]}, NotBefore: now.Add(-clockSkew), NotAfter: expires,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	for _, host := range m {
-		ip := net.ParseIP(host)
-		switch {
-		case slices.Contains(template.DNSNames, host), slices.ContainsFunc(template.IPAddresses, ip.Equal):
-		case ip != nil:
-			template.IPAddresses = append(template.IPAddresses, ip)
-		default:
-			template.DNSNames = append(template.DNSNames, host)
-		}
-	}
-	return template
 }
 
 func writeKey(path string, key *ecdsa.PrivateKey) error {

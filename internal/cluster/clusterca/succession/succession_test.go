@@ -1,4 +1,4 @@
-package clusterca
+package succession
 
 import (
 	"crypto/ecdsa"
@@ -39,7 +39,7 @@ func newSigner(t *testing.T, name string) signer {
 	return s
 }
 
-func TestSuccessor(t *testing.T) {
+func TestFollow(t *testing.T) {
 	t.Parallel()
 	first, second, third, other := newSigner(t, "first"), newSigner(t, "second"), newSigner(t, "third"), newSigner(t, "other")
 	toSecond, toThird := first.sign(t, second.cert, second.key), second.sign(t, third.cert, third.key)
@@ -61,7 +61,7 @@ func TestSuccessor(t *testing.T) {
 	} {
 		pool := x509.NewCertPool()
 		pool.AddCert(c.trusted.cert)
-		got := Successor(pool, append([]*x509.Certificate{leaf}, c.rest...))
+		got := Follow(pool, append([]*x509.Certificate{leaf}, c.rest...))
 		if c.follows && got != third.cert || !c.follows && got != nil {
 			t.Errorf("%s: found a successor: %t", name, got != nil)
 		}

@@ -1,4 +1,4 @@
-package display
+package cmdline
 
 import (
 	"encoding/json"

@@ -1,4 +1,4 @@
-package certificate
+package localca
 
 import (
 	"os"
@@ -6,17 +6,19 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/host/internal/auth/certificate"
 )
 
 var now = time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC)
 
 // filesOf returns the paths of the files in a machine's folder.
-func filesOf(dir, machine string) Files {
+func filesOf(dir, machine string) certificate.Files {
 	dir = filepath.Join(dir, machine)
-	return Files{Cert: filepath.Join(dir, CertFile), Key: filepath.Join(dir, KeyFile), CA: filepath.Join(dir, CAFile)}
+	return certificate.Files{Cert: filepath.Join(dir, CertFile), Key: filepath.Join(dir, KeyFile), CA: filepath.Join(dir, CAFile)}
 }
 
-func initialize(t *testing.T, dir string, at time.Time, machines ...Machine) *Written {
+func initialize(t *testing.T, dir string, at time.Time, machines ...certificate.Machine) *Written {
 	t.Helper()
 	w, err := Init(dir, machines, at)
 	if err != nil {
@@ -28,10 +30,10 @@ func initialize(t *testing.T, dir string, at time.Time, machines ...Machine) *Wr
 func TestInit(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
-	if w := initialize(t, dir, now, Machine{"master1", "10.0.0.1"}, Machine{"agent1", "10.0.0.7"}); !w.NewCA {
+	if w := initialize(t, dir, now, certificate.Machine{"master1", "10.0.0.1"}, certificate.Machine{"agent1", "10.0.0.7"}); !w.NewCA {
 		t.Error("the first call created no CA")
 	}
-	if w := initialize(t, dir, now.Add(time.Hour), Machine{"agent2", "fd00::2"}); w.NewCA {
+	if w := initialize(t, dir, now.Add(time.Hour), certificate.Machine{"agent2", "fd00::2"}); w.NewCA {
 		t.Error("the second call created another CA")
 	}
 	for machine, hosts := range map[string][]string{
@@ -39,11 +41,11 @@ func TestInit(t *testing.T) {
 	} {
 		files := filesOf(dir, machine)
 		files.CA = filesOf(dir, "agent1").CA // all machines have the same
-		if got := Check(files, Use{Hosts: hosts, Mutual: true}, now.Add(2*time.Hour)); len(got) != 0 {
+		if got := certificate.Check(files, certificate.Use{Hosts: hosts, Mutual: true}, now.Add(2*time.Hour)); len(got) != 0 {
 			t.Errorf("%s: got %v, want no problems", machine, got)
 		}
 		for _, loopback := range []string{"localhost", "127.0.0.1", "::1"} {
-			if got := Check(files, Use{Hosts: []string{loopback}}, now.Add(2*time.Hour)); len(got) != 1 {
+			if got := certificate.Check(files, certificate.Use{Hosts: []string{loopback}}, now.Add(2*time.Hour)); len(got) != 1 {
 				t.Errorf("%s can pose as a daemon at %s on other machines", machine, loopback)
 			}
 		}
@@ -59,12 +61,12 @@ func TestInit(t *testing.T) {
 func TestInitRefuses(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
-	initialize(t, dir, now, Machine{"a"})
+	initialize(t, dir, now, certificate.Machine{"a"})
 	before, err := os.ReadFile(filesOf(dir, "a").Key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for want, machines := range map[string][]Machine{
+	for want, machines := range map[string][]certificate.Machine{
 		"exists; to replace":         {{"new"}, {"a"}},
 		"two machines are called b":  {{"b"}, {"b", "10.0.0.1"}},
 		`"10.0.0.1:5050" is neither`: {{"new", "10.0.0.1:5050"}},
@@ -76,7 +78,7 @@ func TestInitRefuses(t *testing.T) {
 			t.Errorf("%v: got %v, want %q", machines, err, want)
 		}
 	}
-	if _, err := Init(dir, []Machine{{"new"}}, now.Add(2*caValidity)); err == nil || !strings.Contains(err.Error(), "expired") {
+	if _, err := Init(dir, []certificate.Machine{{"new"}}, now.Add(2*caValidity)); err == nil || !strings.Contains(err.Error(), "expired") {
 		t.Errorf("expired CA: got %v", err)
 	}
 	after, err := os.ReadFile(filesOf(dir, "a").Key)
@@ -92,19 +94,19 @@ func TestInitRefuses(t *testing.T) {
 func TestInitNeedsTheKeyOfItsCA(t *testing.T) {
 	t.Parallel()
 	ours, theirs := t.TempDir(), t.TempDir()
-	initialize(t, ours, now, Machine{"a"})
-	initialize(t, theirs, now, Machine{"a"})
+	initialize(t, ours, now, certificate.Machine{"a"})
+	initialize(t, theirs, now, certificate.Machine{"a"})
 	key := filepath.Join(ours, CAKeyFile)
 	if err := os.Rename(filepath.Join(theirs, CAKeyFile), key); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Init(ours, []Machine{{"b"}}, now); err == nil || !strings.Contains(err.Error(), "is not the key of") {
+	if _, err := Init(ours, []certificate.Machine{{"b"}}, now); err == nil || !strings.Contains(err.Error(), "is not the key of") {
 		t.Errorf("key of another CA: got %v", err)
 	}
 	if err := os.Remove(key); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Init(ours, []Machine{{"b"}}, now); err == nil || !strings.Contains(err.Error(), "read the CA's key") {
+	if _, err := Init(ours, []certificate.Machine{{"b"}}, now); err == nil || !strings.Contains(err.Error(), "read the CA's key") {
 		t.Errorf("missing key: got %v", err)
 	}
 }
@@ -112,11 +114,11 @@ func TestInitNeedsTheKeyOfItsCA(t *testing.T) {
 func TestInitRefusesAnOpenFolder(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "tls")
-	initialize(t, dir, now, Machine{"stranger"})
+	initialize(t, dir, now, certificate.Machine{"stranger"})
 	if err := os.Chmod(dir, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Init(dir, []Machine{{"master1"}}, now); err == nil || !strings.Contains(err.Error(), "all users can write") {
+	if _, err := Init(dir, []certificate.Machine{{"master1"}}, now); err == nil || !strings.Contains(err.Error(), "all users can write") {
 		t.Errorf("got %v, want an error: anybody could have put that CA there", err)
 	}
 }

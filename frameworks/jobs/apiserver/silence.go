@@ -1,4 +1,4 @@
-package listener
+package apiserver
 
 import (
 	"context"
@@ -8,14 +8,14 @@ import (
 
 type connKey struct{}
 
-// ConnContext is an http.Server.ConnContext function. CloseIfSilent needs it.
+// ConnContext is an http.Server.ConnContext function. closeIfSilent needs it.
 func ConnContext(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// CloseIfSilent closes a request's connection once the client's machine has sent nothing for the given time, not even an answer
-// to a keepalive probe. So a client that only pauses can go on. CloseIfSilent returns when ctx ends. It works only on Linux.
-func CloseIfSilent(ctx context.Context, limit time.Duration) {
+// closeIfSilent closes a request's connection once the client's machine has sent nothing for the given time, not even an answer
+// to a keepalive probe. So a client that only pauses can go on. closeIfSilent returns when ctx ends. It works only on Linux.
+func closeIfSilent(ctx context.Context, limit time.Duration) {
 	c, _ := ctx.Value(connKey{}).(net.Conn)
 	for {
 		layer, wraps := c.(interface{ NetConn() net.Conn })

@@ -1,4 +1,4 @@
-package listener
+package apiserver
 
 import (
 	"context"
@@ -32,8 +32,8 @@ func TestClientThatPausesIsNotSilent(t *testing.T) {
 		n, _ = server.Write(make([]byte, 1<<20))
 	}
 	ended, cancel := context.WithCancel(ConnContext(t.Context(), server))
-	cancel() // so that CloseIfSilent looks only once
-	CloseIfSilent(ended, time.Millisecond)
+	cancel() // so that closeIfSilent looks only once
+	closeIfSilent(ended, time.Millisecond)
 	if _, err := server.Write([]byte("x")); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("got %v, want a connection that is still open", err)
 	}
