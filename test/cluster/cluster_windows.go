@@ -157,16 +157,6 @@ func (c *Cluster) Mezzo(args ...string) Result {
 	return Command(c.T, "mezzo", append([]string{"--master", c.Address}, args...)...)
 }
 
-// Result is the output and exit status of a command.
-type Result struct {
-	Stdout, Stderr string
-	Status         int
-}
-
-func (r Result) String() string {
-	return fmt.Sprintf("exit status %d\nstdout: %s\nstderr: %s", r.Status, r.Stdout, r.Stderr)
-}
-
 // Command runs one of Mezzo's programs until it ends.
 func Command(t *testing.T, program string, args ...string) Result {
 	t.Helper()
@@ -205,14 +195,4 @@ func Folder(t *testing.T) string {
 	}
 	t.Cleanup(func() { Eventually(t, dir+" is removed", func() error { return os.RemoveAll(dir) }) })
 	return dir
-}
-
-// Write writes a file into a folder and returns its path.
-func Write(t *testing.T, dir, name, content string) string {
-	t.Helper()
-	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }

@@ -167,16 +167,6 @@ func (d *Daemon) Output() string {
 	return string(data)
 }
 
-// Result is the output and exit status of a command.
-type Result struct {
-	Stdout, Stderr string
-	Status         int
-}
-
-func (r Result) String() string {
-	return fmt.Sprintf("exit status %d\nstdout: %s\nstderr: %s", r.Status, r.Stdout, r.Stderr)
-}
-
 // Command runs a program from the bin folder until it ends.
 func Command(t *testing.T, program string, args ...string) Result {
 	t.Helper()

@@ -131,16 +131,6 @@ func (c *Cluster) MasterRuntime() string {
 	return fmt.Sprintf("/run/mezzo/master-%x", name[:6])
 }
 
-// Write writes a file into a folder and returns its path.
-func Write(t *testing.T, dir, name, content string) string {
-	t.Helper()
-	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path, []byte(content), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
 func copyFolder(t *testing.T, from, to string) {
 	t.Helper()
 	if err := os.CopyFS(to, os.DirFS(from)); err != nil {

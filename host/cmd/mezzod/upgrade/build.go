@@ -21,6 +21,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/config"
 	"github.com/mezzo-cluster/mezzo/host/internal/master/registry"
 	"github.com/mezzo-cluster/mezzo/host/internal/plugin/admin"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 )
 
@@ -88,7 +89,7 @@ func relock(ctx context.Context, file, installed, unpacked string) (*config.Lock
 	}
 	var old config.Lock
 	specs, err := admin.AllSpecs(s)
-	if err := errors.Join(err, readJSON(config.LockPath(file), &old)); err != nil {
+	if err := errors.Join(err, jsonfile.Read(config.LockPath(file), &old)); err != nil {
 		return nil, err
 	}
 	s.Plugins = nil // Lock then pins all that are in the package

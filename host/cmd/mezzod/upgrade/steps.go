@@ -126,11 +126,6 @@ func exists(path string) bool {
 	return err == nil
 }
 
-func readJSON(path string, into any) error {
-	data, err := os.ReadFile(path)
-	return cmp.Or(err, json.Unmarshal(data, into))
-}
-
 func encode(value any) []byte {
 	data, _ := json.Marshal(value) // can't fail for the steps' messages
 	return data

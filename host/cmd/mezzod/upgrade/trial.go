@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/client/fleet"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/machine"
 	"github.com/mezzo-cluster/mezzo/host/cmd/mezzod/step"
+	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 )
 
@@ -122,12 +123,12 @@ func watch(ctx context.Context, m *machine.Machine, _ any) (any, error) {
 		}
 	}
 	var t trial
-	for ; readJSON(work(m, trialFile), &t) == nil; time.Sleep(poll) {
+	for ; jsonfile.Read(work(m, trialFile), &t) == nil; time.Sleep(poll) {
 		if starts, _ := os.ReadFile(work(m, startsFile)); len(starts) >= maxStarts || time.Since(began) > t.Timeout {
 			_ = giveUp(m) // the loop tries again
 		}
 	}
-	if err := readJSON(work(m, undoFile), &t); err != nil {
+	if err := jsonfile.Read(work(m, undoFile), &t); err != nil {
 		return "the trial was confirmed", orMissing(err)
 	}
 	ending := oldEnding
