@@ -2,7 +2,6 @@ package main
 
 import (
 	"crypto/rand"
-	"encoding/base64"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -25,10 +24,6 @@ func (m *masters) authenticate(dir string) (string, error) {
 	file := filepath.Join(dir, "credentials.json")
 	text := fmt.Appendf(nil, `{"credentials": [{"principal": %q, "secret": %[3]q}, {"principal": %[2]q, "secret": %[3]q}]}`, admin, team, m.secret)
 	return fmt.Sprintf("authentication \"basic\" {\n credentials_file = %q\n}\n", file), os.WriteFile(file, text, 0o600)
-}
-
-func (m *masters) authorization(principal string) string {
-	return "Basic " + base64.StdEncoding.EncodeToString([]byte(principal+":"+m.secret))
 }
 
 // teamFramework returns a framework that the shipped policies let the team run.

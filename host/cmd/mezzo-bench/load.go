@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"strconv"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
-	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/scheduler"
 )
 
 // callsPerFramework is how many acknowledgements a framework sends at a time.
@@ -76,38 +74,34 @@ func (m *masters) startLoad(ctx context.Context, frameworks int) (*load, error) 
 		accepted: map[string]time.Time{},
 	}
 	for range frameworks {
-		s, err := subscribeWith(ctx, m.all[0].master, m.authorization(team), &scheduler.Call_Subscribe{FrameworkInfo: teamFramework()})
+		s, err := m.subscribe(ctx)
 		if err != nil {
 			return nil, err
 		}
 		for range callsPerFramework {
-			go func() { l.fail(s.serve(ctx, l.offers, l.updated)) }()
+			go func() { l.fail(l.serve(ctx, s)) }()
 		}
 	}
 	return l, nil
 }
 
-// serve passes on offers and updates, until ctx or the stream ends.
-func (s *testScheduler) serve(ctx context.Context, offers chan<- heldOffer,
-	updated func(context.Context, *testScheduler, *mesos.TaskStatus, time.Time) error,
-) (err error) {
+// serve handles a framework's offers and updates, until ctx or the stream ends.
+func (l *load) serve(ctx context.Context, s *testScheduler) (err error) {
 	for err == nil {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case e := <-s.events:
 			for _, o := range e.event.GetOffers().GetOffers() {
-				offers <- heldOffer{o, s, e.at}
+				l.offers <- heldOffer{o, s, e.at}
 			}
 			switch {
 			case e.err != nil:
 				err = fmt.Errorf("read the framework's stream: %w", e.err)
-			case e.event.GetError() != nil:
-				err = errors.New(e.event.GetError().GetMessage())
 			case e.event.GetRescind() != nil:
 				s.rescinded.Store(e.event.GetRescind().GetOfferId().GetValue(), true)
 			case e.event.GetUpdate() != nil:
-				err = updated(ctx, s, e.event.GetUpdate().GetStatus(), e.at)
+				err = l.updated(ctx, s, e.event.GetUpdate().GetStatus(), e.at)
 			}
 		}
 	}

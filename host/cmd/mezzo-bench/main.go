@@ -39,7 +39,7 @@ namespaces. The others configure masters by hand, and simulate the agents.`,
 	r := &report{output: output, w: os.Stdout}
 	root.AddCommand(newLaunch(r, bin), newMemory(r, bin), newGrowth(r, bin))
 	root.AddCommand(newNomad(r, bin), newDocker(r, bin), newCold(r, bin), newUpdate(r, bin))
-	root.AddCommand(newMaster(r, bin), newAgents(r, bin), newLarge(r, bin), newFailover(r, bin))
+	root.AddCommand(newMaster(r, bin), newAgents(r, bin), newFailover(r, bin))
 	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newTrace(r, bin))
 	return root
 }

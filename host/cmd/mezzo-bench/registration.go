@@ -8,6 +8,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/host/internal/link/linkv1"
 	"github.com/mezzo-cluster/mezzo/host/sim/crowd"
+	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -16,14 +17,14 @@ func registration(id string, n int, owner *mesos.FrameworkInfo) (*linkv1.Registe
 	hostname := fmt.Sprintf("host-%d", n)
 	r := crowd.Registration(n, &mesos.AgentInfo{
 		Id: &mesos.AgentID{Value: &id}, Hostname: &hostname, Port: proto.Int32(5051),
-		Resources: []*mesos.Resource{scalar("cpus", 64), scalar("mem", 65536)},
+		Resources: []*mesos.Resource{framework.Scalar("cpus", 64), framework.Scalar("mem", 65536)},
 	})
-	framework, err := proto.Marshal(owner)
-	r.FrameworkInfos = [][]byte{framework}
+	encoded, err := proto.Marshal(owner)
+	r.FrameworkInfos = [][]byte{encoded}
 	return r, err
 }
 
-func runningTask(agent, id, framework, role string) (*linkv1.Task, error) {
+func runningTask(agent, id, owner, role string) (*linkv1.Task, error) {
 	info := task(id, "/usr/local/bin/server", &mesos.Offer{AgentId: &mesos.AgentID{Value: &agent}})
 	info.Command.Arguments = []string{"server", "--listen", "0.0.0.0:8080", "--name", id}
 	info.Labels = &mesos.Labels{Labels: []*mesos.Label{{Key: proto.String("team"), Value: proto.String("web")}}}
@@ -46,6 +47,6 @@ func runningTask(agent, id, framework, role string) (*linkv1.Task, error) {
 		return nil, err
 	}
 	return &linkv1.Task{
-		FrameworkId: framework, TaskInfo: data, ExecutorId: id, LatestState: int32(mesos.TaskState_TASK_RUNNING), Statuses: [][]byte{status},
+		FrameworkId: owner, TaskInfo: data, ExecutorId: id, LatestState: int32(mesos.TaskState_TASK_RUNNING), Statuses: [][]byte{status},
 	}, nil
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/internal/container/gpupart"
+	"github.com/mezzo-cluster/mezzo/sdk/framework"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
@@ -87,7 +88,7 @@ func TestTraceMachineFindsWrongLaunches(t *testing.T) {
 		for n, l := range c.launches {
 			err := machine.take(&mesos.TaskInfo{
 				TaskId:    &mesos.TaskID{Value: new("task")},
-				Resources: []*mesos.Resource{scalar("cpus", l.cpus), scalar("mem", 1), scalar("gpus", l.gpus)},
+				Resources: []*mesos.Resource{framework.Scalar("cpus", l.cpus), framework.Scalar("mem", 1), framework.Scalar("gpus", l.gpus)},
 				Labels:    &mesos.Labels{Labels: []*mesos.Label{{Key: &l.label, Value: &l.value}}},
 			}, l.job)
 			wrong := c.want != "" && n == len(c.launches)-1
