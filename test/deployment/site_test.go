@@ -50,7 +50,7 @@ func (s *site) command(ctx context.Context, args ...string) *exec.Cmd {
 // run runs commands and returns what they print. They see further arguments from $2 on. If one fails, the test ends.
 func (s *site) run(args ...string) string {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 40*time.Minute) // an upgrade of emulated machines takes half of that
 	defer cancel()
 	out, err := s.command(ctx, args...).CombinedOutput()
 	if err != nil {
