@@ -31,8 +31,8 @@ are shown as text.
 With -f it prints new output, even if the agent or the master restarts in between. It follows a task until that ends. It follows a job
 through crashes and updates, until the job is stopped or its run has ended.
 
-With --since, --until, --grep or -t, it searches both streams of every instance that an agent still has, and merges the lines by time.
-That includes earlier releases and purged jobs. The exit code is 1 if a machine doesn't answer.
+With --since, --until, --grep or -t, it searches both streams of every instance that an agent still has, and merges the lines by
+time. That includes earlier releases and purged jobs. The exit code is 1 if a machine doesn't answer.
 
 These need the job scheduler:
 
@@ -59,8 +59,8 @@ func newLogs(o *Options) *cobra.Command {
 	l := &logs{}
 	l.cmd = &cobra.Command{
 		Use: "logs TASK", Short: "Print the output of a job or a task", GroupID: "work", Args: Args(cobra.ExactArgs(1)), Long: logsHelp,
-		Example: "  mezzo logs web\n  mezzo logs -f web\n  mezzo logs --stderr web\n  mezzo logs --both -n 20 web\n  mezzo logs --file data/report.txt web\n" +
-			"  mezzo logs shop/ --since 7d --grep Traceback -C 20 -t",
+		Example: "  mezzo logs web\n  mezzo logs -f web\n  mezzo logs --stderr web\n  mezzo logs --both -n 20 web\n" +
+			"  mezzo logs --file data/report.txt web\n  mezzo logs shop/ --since 7d --grep Traceback -C 20 -t",
 		RunE: func(cmd *cobra.Command, a []string) (err error) {
 			if err := l.checkFlags(); err != nil {
 				return err

@@ -19,6 +19,14 @@ type times struct {
 	size int64
 }
 
+// Begin gives a time to the lines that the agent has written before the command's start, such as those about its image.
+func (w *Writer) Begin() {
+	var s unix.Stat_t
+	if unix.Fstat(w.File, &s) == nil && s.Size > 0 {
+		w.mark(nil, 0)
+	}
+}
+
 // mark records the time of the first line that begins in part, which is about to follow size bytes. It ignores errors, because the
 // output matters more than its times.
 func (w *Writer) mark(part []byte, size int64) {

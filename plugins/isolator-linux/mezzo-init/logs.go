@@ -91,7 +91,12 @@ func (c *copier) add(files []*logFile) (err error) {
 	if !c.started.Load() {
 		return errors.Join(errors.New("copy the output"), err)
 	}
-	c.do(func() { c.all = append(c.all, files...) })
+	c.do(func() {
+		for _, l := range files {
+			l.Begin()
+		}
+		c.all = append(c.all, files...)
+	})
 	return nil
 }
 

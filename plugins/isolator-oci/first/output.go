@@ -31,7 +31,9 @@ func (o *output) open(limit isolator.Rotation, sandbox string) error {
 		if err != nil {
 			return err
 		}
-		o.copy(&rotate.Writer{Rotation: rotate.Rotation{Name: name, Size: limit.Size, Files: limit.Files}, Sandbox: folder, File: file}, from)
+		to := &rotate.Writer{Name: name, Size: limit.Size, Files: limit.Files, Sandbox: folder, File: file}
+		to.Begin()
+		o.copy(to, from)
 	}
 	return nil
 }

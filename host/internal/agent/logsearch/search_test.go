@@ -94,7 +94,8 @@ func TestSearchAgreesWithAModel(t *testing.T) {
 		}
 		save(t, path, lines...)
 		number := func(name string, low, high int) int { return rapid.IntRange(low, high).Draw(t, name) }
-		since, until, before, after, last := number("since", 0, 5), number("until", 4, 9), number("before", 0, 3), number("after", 0, 3), number("last", -1, 5)
+		since, until := number("since", 0, 5), number("until", 4, 9)
+		before, after, last := number("before", 0, 3), number("after", 0, 3), number("last", -1, 5)
 		pattern := rapid.SampledFrom([]string{"", "error", "(?i)ERROR|fine", `\x00`}).Draw(t, "pattern")
 		params := url.Values{
 			"since": {at(since).Format(time.RFC3339)}, "until": {at(until).Format(time.RFC3339)}, "grep": {pattern},

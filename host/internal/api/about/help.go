@@ -32,7 +32,7 @@ var described = map[string]string{
 	"/files/browse":          "Lists a folder. Parameter: path.",
 	"/files/debug":           "Lists the virtual paths that can be read.",
 	"/files/download":        "Returns a whole file. Parameter: path.",
-	"/files/search":          "Searches the output of tasks. Parameters: name or sandbox, team, task, stream, since, until, grep, before, after, lines.",
+	"/files/search":          "Searches the output of tasks. Parameters: name, since, until, grep, and more.",
 	"/files/read":            "Returns a part of a file, or its size if offset is -1. Parameters: path, offset, length.",
 	"/flags":                 "Returns the settings.",
 	"/frameworks":            "Lists frameworks with their tasks. Parameter: framework_id.",

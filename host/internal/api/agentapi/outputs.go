@@ -15,6 +15,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/endpoint"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/container/pullonly"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/logblock"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
@@ -74,8 +75,8 @@ func (o *outputs) collect(ctx context.Context) error {
 func (o *outputs) addIfNamed(ctx context.Context, box sandbox, name string) {
 	x, wanted := box.executor, o.params.Get("task")
 	job := label(x, team.JobLabel)
-	whole := name == x.ID || name == job || strings.HasSuffix(name, "/") && strings.HasPrefix(job, name) ||
-		strings.HasPrefix(job, name+"/dispatch-")
+	above := strings.HasSuffix(name, "/") && strings.HasPrefix(job, name) || strings.HasPrefix(job, name+"/dispatch-")
+	whole := name == x.ID || (name == job || above) && label(x, pullonly.Label) == ""
 	if of := o.params.Get("team"); of != "" && of != x.Principal && of != label(x, team.TeamLabel) {
 		return
 	} else if !whole && !strings.HasPrefix(name, x.ID+".") {

@@ -16,8 +16,8 @@ services:
     x-mezzo: {update: {healthy_for: 1s, drain: 100ms}}
 END
 logs() { as shop-dev logs "$@"; }
-# prints TEXT COMMAND... needs the command to print exactly that.
-prints() { "${@:2}" >printed; diff <(printf "$1") printed; }
+# prints TEXT COMMAND... needs the command to print exactly that, besides the agent's lines about the image.
+prints() { "${@:2}" >printed; diff <(printf "$1") <(sed '/[Ii]mage box/d' printed); }
 unlabeled() { "$@" >labeled; sed 's/.* | //' labeled; }
 
 RELEASE=1 as shop-dev job run compose.yaml >/dev/null
@@ -41,6 +41,7 @@ logs shop/ --since 7d --grep 'Traceback of 1\.' -C 20 -t 2>notes | tee found
 grep -E "^20[0-9-]+T[0-9:]+\.[0-9][^ ]+ $oldest release 1 +\| Traceback of 1\.$" found
 prints 'starting 1\nTraceback of 1.\nserving 1\n' unlabeled logs shop/ --until "$between"
 grep 'the output is complete from' notes
+lacks 'no time' logs shop/ -t
 unlabeled logs shop/web --grep Traceback | uniq | diff - <(seq -f 'Traceback of %g.' "$releases")
 lacks 'of 1\.' logs shop/web --since "$between"
 prints 'starting 1\nserving 1\n' logs "$oldest"
@@ -50,8 +51,8 @@ refused 'missing closing' logs shop/ --grep '('
 refused 'costs too much' logs shop/ --grep '.{900}.{900}.{900}'
 refused 'choose one with --team' as admin logs shop/web --grep Traceback
 lacks other as admin logs shop/web --team shop --grep Traceback
-refused 'not found|no ' as other-dev logs "$oldest" -t
-refused 'not found|no ' as other-dev logs shop/web --team shop -t
+refused 'not found' as other-dev logs "$oldest" -t
+refused "isn't a member" as other-dev logs shop/web --team shop -t
 
 # The output outlives its job, and the other team still gets only its own.
 eventually 'as shop-dev job stop --purge --yes shop/'
