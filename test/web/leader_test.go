@@ -31,21 +31,25 @@ func TestLeaderChange(t *testing.T) {
 	}
 	p := startBrowser(t).open(t, "http://"+last.Address+"/#/overview?kept=1")
 	const atLeader = pageText + ".includes(`Leader ${location.host},`) && location.hash === '#/overview?kept=1'"
-	p.signIn(operator)
-	p.until(atLeader)
+	p.signInUntil(atLeader)
 	var old string
 	p.eval("location.host", &old)
 	stranger := p.b.open(t, "http://"+old+"/#/agents")
 	stranger.shows("Sign in to Mezzo")
 	masters[old].Master.Kill()
 	p.until("location.host !== %q", old)
-	p.signIn(operator)
-	p.until(atLeader)
+	p.signInUntil(atLeader)
 	masters[old].Master.Start() // so that it cleans up
 	cluster.Eventually(t, "the old leader is back", func() error { return masters[old].Get("/version", nil) })
 	stranger.until("location.host !== %q", old) // nobody has to sign in at a follower first
-	stranger.signIn(operator)
-	stranger.shows("No agents are registered")
+	stranger.signInUntil(pageText + ".includes('No agents are registered')")
+}
+
+// signInUntil signs in as often as the page asks, because a busy machine can cause more elections than the test does.
+func (p *page) signInUntil(condition string) {
+	p.t.Helper()
+	p.until(`%s || (f => { if (!f || f.secret.value) return; f.principal.value = %q; f.secret.value = %q; f.requestSubmit(); })(document.forms[0])`,
+		condition, operator.Principal, operator.Secret)
 }
 
 func outcome(r cluster.Result) error {

@@ -66,6 +66,7 @@ func (s *listedScene) find(p *page) {
 	p.until("[...document.querySelectorAll('.finder a span')].map(e => /e/i.test(e.innerText)).every((named, n, all) => named || !all[n + 1])")
 	p.fill("dialog input", "shop_db")
 	p.hides("running job")
+	p.shows("shop_db volume")
 	p.press("Enter")
 	p.shows("shop_db Present")
 }

@@ -19,10 +19,13 @@ function rank(name, q) {
   return text === words.join(' ') ? 0 : words.every(word => text.includes(word)) ? 1 : 2;
 }
 
-// useAtMaster returns the results of a kind that the master searches.
-const useAtMaster = (kind, q, about) => (useLive(kind, { q }).data?.rows ?? []).map(x => ({
-  path: x.framework ? [kind, x.framework.id, x.id] : [kind, x.id], name: x.name || x.id, children: `${x.state} ${about(x)}`,
-}));
+// useAtMaster returns the results of a kind that the master searches. Enter must not open a result of the previous search.
+function useAtMaster(kind, q, about) {
+  const { data, stale } = useLive(kind, { q });
+  return (data?.rows ?? []).filter(x => !stale || rank(x.name, q) < 2).map(x => ({
+    path: x.framework ? [kind, x.framework.id, x.id] : [kind, x.id], name: x.name || x.id, children: `${x.state} ${about(x)}`,
+  }));
+}
 
 // useAtSchedulers returns the teams' jobs or volumes whose names match.
 const useAtSchedulers = (kind, q, describe) => useAllTeams(`/v1/${kind}`, useContext(Jobs).shownHere).rows

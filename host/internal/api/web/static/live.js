@@ -9,12 +9,12 @@ let current = new AbortController();
 let report = () => {};
 
 // useLive returns the data of a view, an error, or at first neither. After a change of params, the previous data stays
-// until the new data is there.
+// until the new data is there, and stale is set.
 export function useLive(name, params) {
   const view = name + query(params);
   const [result, set] = useState({});
   useLayoutEffect(() => {
-    const watcher = { view, set };
+    const watcher = { view, set: next => set({ ...next, view }) };
     watchers.add(watcher);
     reconnect();
     return () => {
@@ -22,7 +22,7 @@ export function useLive(name, params) {
       reconnect();
     };
   }, [view]);
-  return result;
+  return { ...result, stale: result.view !== view };
 }
 
 // useMay returns whether policies allow an action, and if they don't, the reason.
