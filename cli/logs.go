@@ -114,7 +114,7 @@ func (l *logs) run(ctx context.Context, ref string) error {
 	}
 	err := l.printOrFollow(ctx, ref)
 	unknown := errors.Is(err, client.ErrNotFound) || leader.IsStatus(err, http.StatusNotFound)
-	if !unknown || l.found || l.follow || !l.readsOutput() || l.framework != "" {
+	if !unknown || l.found || l.follow || !l.readsOutput() || !l.agentsCanChoose() {
 		return err
 	}
 	var all answers // agents keep the output for longer than the master and the scheduler remember the task

@@ -75,7 +75,7 @@ func (l *logs) searchParams() (url.Values, error) {
 func (l *logs) search(ctx context.Context, ref string) error {
 	var all answers
 	defer all.close()
-	if q := l.jobs.query(ref); !q.Previous && q.Index == jobtask.AnyIndex && l.framework == "" {
+	if l.agentsCanChoose() {
 		if err := l.askAgents(ctx, ref, &all); err != nil {
 			return err
 		}
@@ -86,6 +86,12 @@ func (l *logs) search(ctx context.Context, ref string) error {
 		}
 	}
 	return l.printSearch(ref, all)
+}
+
+// agentsCanChoose reports whether agents know enough to choose the tasks that the flags ask for.
+func (l *logs) agentsCanChoose() bool {
+	q := l.jobs.query("")
+	return !q.Previous && q.Index == jobtask.AnyIndex && l.framework == ""
 }
 
 // askAgents asks every agent for the output that has a name.

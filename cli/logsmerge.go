@@ -78,7 +78,11 @@ func (l *logs) printBlocks(all answers, label func(logblock.Block) string) error
 			_, _ = io.WriteString(out.to, "--\n")
 		}
 		last, out.label = b.Origin, label(b)
-		if _, err := out.Write(b.Text); err != nil {
+		var to io.Writer = out
+		if out.label == "" && out.clean == nil && !l.both { // one stream into a pipe stays as it is
+			to = out.to
+		}
+		if _, err := to.Write(b.Text); err != nil {
 			return err
 		}
 	}

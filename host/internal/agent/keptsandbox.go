@@ -81,10 +81,13 @@ func (s *State) KeptTasks(x *Executor) (tasks []*Task) {
 }
 
 // KeptFor returns for how long a principal's sandboxes are kept now. It's less than GCDelay if the principal has too many.
+// Without a principal, it returns the shortest time of any.
 func (s *State) KeptFor(principal string) time.Duration {
-	queue := s.sandboxes[principal]
-	if len(queue) == 0 || len(queue) < s.maxSandboxes {
-		return s.GCDelay
+	shortest := s.GCDelay
+	for owner, queue := range s.sandboxes {
+		if (principal == "" || owner == principal) && len(queue) >= max(s.maxSandboxes, 1) {
+			shortest = min(shortest, queue[len(queue)-1].ended-queue[0].ended)
+		}
 	}
-	return min(s.GCDelay, queue[len(queue)-1].ended-queue[0].ended)
+	return shortest
 }

@@ -47,7 +47,7 @@ func (s *Search) open(from *os.File) *file {
 
 // Read reads the file's marks. A task can make that file as large as it likes, so this takes turns, too.
 func (f *file) Read(b []byte) (int, error) {
-	if err := f.takeTurn(); err != nil {
+	if err := f.TakeTurn(); err != nil {
 		return 0, err
 	}
 	return f.times.Read(b)
@@ -70,7 +70,7 @@ func (f *file) skipEarlier() (at int64) {
 
 // read fills a buffer from an offset, and returns the part that it has filled. That is empty once the search has failed.
 func (f *file) read(buffer []byte, at int64) []byte {
-	if f.takeTurn() != nil {
+	if f.TakeTurn() != nil {
 		return nil
 	}
 	n, err := f.from.ReadAt(buffer[:min(int64(len(buffer)), f.size-at)], at)
@@ -106,9 +106,9 @@ func (f *file) lineStart(at int64, n int, limit int64) int64 {
 	return max(at, limit)
 }
 
-// lineEnd returns the end of the line that comes n lines after the one at an offset.
-func (f *file) lineEnd(at int64, n int) int64 {
-	for n >= 0 {
+// skipLines returns the offset after the next n line breaks, but not more than limit.
+func (f *file) skipLines(at int64, n int, limit int64) int64 {
+	for n > 0 && at < limit {
 		_, rest := f.around(at)
 		if len(rest) == 0 {
 			break
@@ -118,7 +118,7 @@ func (f *file) lineEnd(at int64, n int) int64 {
 			at, n = at+1, n-1
 		}
 	}
-	return at
+	return min(at, limit)
 }
 
 // matches yields an offset in each line that the pattern matches. A line that is longer than a page is searched in pieces that overlap.

@@ -23,7 +23,8 @@ type Search struct {
 	Err error
 }
 
-func (s *Search) takeTurn() error {
+// TakeTurn calls Turn, unless the search has failed. It returns Err.
+func (s *Search) TakeTurn() error {
 	if s.Err == nil {
 		s.Err = s.Turn()
 	}
@@ -48,7 +49,7 @@ func (s *Search) files(path string) iter.Seq[*file] {
 	return func(yield func(*file) bool) {
 		var current *os.File
 		defer func() { _ = current.Close() }() // nothing was written
-		for more := true; more && s.takeTurn() == nil; {
+		for more := true; more && s.TakeTurn() == nil; {
 			next, err := logship.Successor(path, current)
 			_ = current.Close()
 			if current, s.Err = next, err; next == nil {
@@ -75,18 +76,28 @@ func (s *Search) blocks(path string, origin logblock.Origin) iter.Seq[logblock.B
 	}
 }
 
-// spans yields the parts of the file that match, with their context.
+// spans yields the parts of the file that match, with their context. The caller sends each before it takes the next.
 func (f *file) spans() iter.Seq2[int64, int64] {
 	return func(yield func(from, to int64) bool) {
-		if f.sent = f.skipEarlier(); f.pattern == nil {
+		f.sent = f.skipEarlier()
+		if f.pattern == nil {
+			if f.last >= 0 && f.since.IsZero() && f.until.IsZero() { // a stream's last lines are among the last ones of its files
+				f.sent = f.lineStart(f.size, f.last, 0)
+			}
 			yield(f.sent, f.size)
 			return
 		}
+		owed := 0 // the lines after the last match
 		for at := range f.matches(f.sent) {
-			if to := f.lineEnd(at, f.after); to > f.sent && !yield(f.lineStart(at, f.before, f.sent), to) {
+			if at < f.sent { // another piece of a long line
+				continue
+			}
+			if !yield(f.sent, f.skipLines(f.sent, owed, at)) || !yield(f.lineStart(at, f.before, f.sent), f.skipLines(at, 1, f.size)) {
 				return
 			}
+			owed = f.after
 		}
+		yield(f.sent, f.skipLines(f.sent, owed, f.size))
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -102,6 +103,11 @@ func TestSearchAgreesWithAModel(t *testing.T) {
 			"before": {strconv.Itoa(before)}, "after": {strconv.Itoa(after)},
 		}
 
+		if rapid.Bool().Draw(t, "no window") {
+			since, until = 0, 9
+			params.Del("since")
+			params.Del("until")
+		}
 		for len(lines) > 0 && (lines[0].second < since || lines[0].second > until) {
 			lines = lines[1:] // matches before the window bring no context
 		}
@@ -190,6 +196,25 @@ func TestFailedTurnEndsTheSearch(t *testing.T) {
 	}
 	if blocks != 1 || !errors.Is(s.Err, shed) {
 		t.Errorf("got %d blocks and the error %v, want one block and the turn's error", blocks, s.Err)
+	}
+}
+
+func TestWorkGrowsWithWhatIsAsked(t *testing.T) {
+	t.Parallel()
+	const pages = 64
+	path := filepath.Join(t.TempDir(), "stdout")
+	for query, c := range map[string]struct {
+		line  string
+		reads int
+	}{"grep=x": {"x", 4 * pages}, "grep=x&after=100000": {"xxxxxxx\n", 5 * pages}, "lines=3": {"x\n", 20}} {
+		save(t, path, line{1, strings.Repeat(c.line, pages*pageSize/len(c.line))})
+		params, _ := url.ParseQuery(query)
+		s, reads := newSearch(t, params), 0
+		s.Turn = func() error { reads++; return nil }
+		source, _ := s.Source(path, logblock.Origin{})
+		if blocks := len(slices.Collect(source.Blocks)); blocks == 0 || reads > c.reads {
+			t.Errorf("%s takes %d reads for %d blocks, want at most %d", query, reads, blocks, c.reads)
+		}
 	}
 }
 

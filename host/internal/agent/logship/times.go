@@ -12,7 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
-// maxTimes limits the times of one piece, because a task can forge them.
+// maxTimes limits the marks that are read for one piece, because a task can forge them.
 const maxTimes = 16 << 10
 
 // OpenTimes opens the marks of an output file that was just opened.
@@ -28,11 +28,11 @@ func (p *position) timesOf(output *os.File, size int64) (times []logger.Time) {
 		return nil
 	}
 	defer func() { _ = marks.Close() }() // nothing was written
-	from := func(n int) io.Reader { return io.NewSectionReader(marks, int64(n)*timemark.Size, math.MaxInt64) }
+	from := func(n int) io.Reader { return io.NewSectionReader(marks, int64(n)*timemark.Size, maxTimes*timemark.Size) }
 	start := p.At - size
 	later := sort.Search(math.MaxInt32, func(n int) bool { return timemark.Read(from(n)).Offset > start })
 	c := timemark.NewCursor(bufio.NewReader(from(max(later-1, 0))))
-	for at := start; at < p.At && !c.Time.IsZero() && len(times) < maxTimes; at = c.Next.Offset {
+	for at := start; at < p.At && !c.Time.IsZero(); at = c.Next.Offset {
 		c.Advance(at)
 		times = append(times, logger.Time{Offset: p.Sent - (p.At - at), Printed: c.Time})
 	}

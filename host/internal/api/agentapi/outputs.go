@@ -21,6 +21,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/logger"
 )
 
+// waitingSource is the memory of a source that isn't being read, without its path.
+const waitingSource = 512
+
 // outputs finds the streams that a search asks for, among those that the caller may read.
 type outputs struct {
 	params   url.Values
@@ -77,9 +80,9 @@ func (o *outputs) addIfNamed(ctx context.Context, box sandbox, name string) {
 	job := label(x, team.JobLabel)
 	above := strings.HasSuffix(name, "/") && strings.HasPrefix(job, name) || strings.HasPrefix(job, name+"/dispatch-")
 	whole := name == x.ID || (name == job || above) && label(x, pullonly.Label) == ""
-	if of := o.params.Get("team"); of != "" && of != x.Principal && of != label(x, team.TeamLabel) {
-		return
-	} else if !whole && !strings.HasPrefix(name, x.ID+".") {
+	of := o.params.Get("team")
+	owner := cmp.Or(x.Principal, label(x, team.TeamLabel), of) // any framework can set the label, so it counts only without logins
+	if o.search.TakeTurn() != nil || of != "" && of != owner || !whole && !strings.HasPrefix(name, x.ID+".") {
 		return
 	}
 	tasks := map[string]string{} // their IDs by directory
@@ -115,7 +118,7 @@ func (o *outputs) add(ctx context.Context, box sandbox, task, directory string) 
 			continue
 		}
 		o.sources = append(o.sources, source)
-		o.keptSince(time.Now().Add(-o.state.KeptFor(x.Principal)))
+		_ = o.search.Hold(int64(waitingSource + len(path))) // a refusal fails the next turn
 		if oldest == fmt.Sprint(path, ".", o.maxFiles) { // rotation may have deleted an older one
 			o.keptSince(source.Start)
 		}
