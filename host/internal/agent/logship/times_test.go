@@ -27,7 +27,9 @@ func TestPiecesHaveTheirTimes(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := position{Stream: logger.Stdout, Sent: 100}
-	printed := func(offset, second int64) logger.Time { return logger.Time{Offset: offset, Printed: time.Unix(second, 0)} }
+	printed := func(offset, second int64) logger.Time {
+		return logger.Time{Offset: offset, Printed: time.Unix(second, 0)}
+	}
 	for _, want := range [][]logger.Time{{printed(100, 1)}, {printed(108, 9), printed(112, 13)}, {printed(116, 13), printed(120, 21)}} {
 		p, err := at.read(dir, make([]byte, 8))
 		if err != nil || !slices.Equal(p.times, want) {
