@@ -237,7 +237,7 @@ func (c *Core) SetAgents(agents []*fleet.Agent) {
 		c.volumes.RecordOld(c.Job, c.cache.Instances)
 	}
 	c.cache.TouchAll(func(e *cache.Entry) bool {
-		return changed || e.Stalled || e.Wanting() || e.Spec().Type == job.System || e.Spec().Rebalance
+		return changed || e.Stalled || e.Wanting() || e.Spec().Type == job.System || e.Spec().Rebalance || e.Spec().FitMachines
 	})
 }
 

@@ -284,3 +284,32 @@ func TestUpdateOfMembersNeverSuggestsSharing(t *testing.T) {
 	w.contains(reasons, "waiting for its turn to replace")
 	w.equal(strings.Contains(reasons, "shared = true"), "false")
 }
+
+// A service with fit_machines grows with the cluster, and keeps its second instance when the machine of the first is lost.
+func TestCountFitsMachines(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a")
+	w.pass(1)
+	state := func() []any { return []any{w.running(), w.state.Job("db").Wanted, w.state.Job("db").Deployment.Phase} }
+	w.db(2, "v1", localVolume, "fit_machines = true")
+	w.equal(state(), "[[0:v1@a0] 1 succeeded]")
+	w.join("b")
+	w.join("c")
+	w.pass(40)
+	w.equal(state(), "[[0:v1@a0 1:v1@a1] 2 succeeded]")
+
+	w.db(2, "v1", localVolume, `fit_machines = true; constraint "hostname" { is = "a0" }`)
+	w.equal(state(), "[[0:v1@a0] 1 succeeded]")
+	w.db(2, "v1", localVolume, "fit_machines = true")
+	w.pass(40)
+	w.equal(state(), "[[0:v1@a0 1:v1@a1] 2 succeeded]")
+
+	lost, survivor := w.member(0).ID, w.member(1).ID
+	w.cutOff(0)
+	delete(w.tasks, lost)
+	w.machines = w.machines[1:2]
+	w.pass(40)
+	w.restart()
+	w.pass(40)
+	w.equal([]any{w.member(1).ID, w.member(1).Serving(), w.state.Job("db").Wanted}, "["+survivor+" true 2]")
+}

@@ -36,6 +36,9 @@ type Spec struct {
 	Type Type `json:"type,omitempty" hcl:"type,optional"`
 	// Count is the number of instances, up to 10,000. An array can have 1,000,000.
 	Count *int `json:"count,omitempty" hcl:"count,optional"`
+	// FitMachines lowers the count of a service to the number of machines that can run it, so the service grows as machines join.
+	// A lost machine still counts while it has an instance's local volume. See docs/clustered.md#where-members-run.
+	FitMachines bool `json:"fit_machines,omitempty" hcl:"fit_machines,optional"`
 	// MaxParallel makes a batch job an array, of which this many instances run at once. With a count above 10,000, that is the default.
 	// See docs/batch-jobs.md#arrays.
 	MaxParallel int `json:"max_parallel,omitempty" hcl:"max_parallel,optional"`
@@ -297,7 +300,8 @@ type File struct {
 	// Owner is the UID:GID that the file has instead, in a task with an image. A template can't have one.
 	Owner Owner `json:"owner,omitempty" hcl:"owner,optional"`
 	// Template makes `content` an HCL template. `endpoints("web")` lists the ready instances of the team's job web by index, each with its
-	// `address`, first `port`, `ports` by name, `index` and `instance`. `masters()` lists the masters, as HOST:PORT. There are also
+	// `address`, first `port`, `ports` by name, `index` and `instance`. `masters()` lists the masters, as HOST:PORT.
+	// In the team mezzo-monitoring, `front_doors()` lists the addresses of the front doors' metrics. There are also
 	// `length(LIST)` and `join(SEPARATOR, LIST)`. A job's templates can make 64 KiB. See docs/service-discovery.md#templates.
 	Template bool `json:"template,omitempty" hcl:"template,optional"`
 	// OnChange is what happens when a template's result changes. "restart" replaces the instances, as in a rolling update. "none" replaces

@@ -153,6 +153,9 @@ func (c *Cache) Get(name string) (*Entry, error) {
 
 // CountOf returns how many instances a job should have under the given spec.
 func (c *Cache) CountOf(s *job.Spec) int {
+	if s.FitMachines {
+		return min(*s.Count, c.machinesFor(s))
+	}
 	if s.Autoscale == nil {
 		return *s.Count
 	}
@@ -160,4 +163,25 @@ func (c *Cache) CountOf(s *job.Spec) int {
 		return s.Autoscale.Limit(cmp.Or(e.Scaling.Count, e.Wanted, *s.Count))
 	}
 	return *s.Count
+}
+
+// machinesFor returns how many machines can run a service, but at least 1. The result also covers each index whose data is on a
+// machine that is away, or that still matches. Otherwise, the loss of index 0's machine would end the instance that has survived.
+func (c *Cache) machinesFor(s *job.Spec) int {
+	rules, hosts := c.fleet.RulesOf(s), map[string]bool{}
+	c.Look(len(c.fleet.Agents))
+	for id, a := range c.fleet.Agents {
+		if c.fleet.Usable(id) && fleet.Mismatch(rules, a) == "" {
+			hosts[a.Host] = true
+		}
+	}
+	count := max(1, len(hosts))
+	for _, v := range s.Task.Volumes {
+		for index, home := range c.volumes.HomesOf(v.Stem(), s.Name) {
+			if a := c.fleet.AgentAt(home); a == nil || fleet.Mismatch(rules, a) == "" {
+				count = max(count, index+1)
+			}
+		}
+	}
+	return count
 }
