@@ -1,6 +1,7 @@
 package members
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/http"
@@ -92,19 +93,27 @@ func (m Machines) targets(context.Context, auth.Principal) (any, error) {
 		"daemon": "status", "instance": "cluster", "via": m.Advertised, "__metrics_path__": "/metrics/problems",
 		"__scrape_interval__": "30s", "__scrape_timeout__": "30s", // a frozen machine makes the check slow
 	})
-	addAgent := func(id, hostname string, port int32) {
+	addAgent := func(id, instance string) {
 		// While a master is down, Prometheus keeps using that master's last list, so an agent can be listed twice. The
 		// "via" label distinguishes the old leader's targets from the new leader's.
 		add(m.Advertised, map[string]string{
-			"daemon": "agent", "instance": net.JoinHostPort(hostname, strconv.Itoa(int(port))), "via": m.Advertised,
+			"daemon": "agent", "instance": instance, "via": m.Advertised,
 			"__metrics_path__": "/agents/" + url.PathEscape(id) + "/metrics",
 		})
 	}
 	for a := range state.Agents() {
-		addAgent(a.ID, a.Hostname, a.Port)
+		addAgent(a.ID, net.JoinHostPort(a.Hostname, strconv.Itoa(int(a.Port))))
 	}
 	for a := range state.RecoveredAgents() {
-		addAgent(a.ID, a.Hostname, a.Info().GetPort())
+		addAgent(a.ID, net.JoinHostPort(a.Hostname, strconv.Itoa(int(a.Info().GetPort()))))
+	}
+	// An unreachable agent stays a target, or its alert would end although its machine is still down. Its port isn't stored.
+	stored, storeErr := m.Store.State()
+	if storeErr != nil {
+		return nil, ErrNotLeading
+	}
+	for id := range state.UnreachableAgents() {
+		addAgent(id, cmp.Or(stored.Hostnames[id], id))
 	}
 	return groups, err
 }
