@@ -41,6 +41,7 @@ deny contains sprintf("the team may not expose a port to %s; an administrator ca
 	not "*" in listed
 	some principal in exposed_to
 	not principal in listed
+	principal != "mezzo-monitoring" # only administrators have that team, and the front door opens its metrics to it
 }
 
 # The label's value is like 5432/tcp=billing,53/udp=*.

@@ -50,6 +50,7 @@ test_a_list_limits_whom_a_team_exposes_to if {
 	count(refused_exposure("80/tcp=batch, 53/udp=batch", ["batch"])) == 0
 	count(refused_exposure("80/tcp=batch,81/tcp=*", ["*"])) == 0
 	count(refused_exposure("80/tcp=batch", [])) == 1
+	count(refused_exposure("8405/tcp=mezzo-monitoring", [])) == 0
 	count(refused_exposure("80/tcp=*", ["batch"])) == 1
 	count(refused_exposure("80/tcp=%2A", ["batch"])) == 1
 	count(refused_exposure("80/tcp=other=batch", ["batch"])) == 1

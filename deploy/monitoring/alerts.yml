@@ -31,9 +31,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The master {{ $labels.instance }} can't back up {{ $labels.job }}. Run mezzo status."
-      # After a failover, Prometheus also keeps trying to reach the agents through the previous leader.
+      # Agents are scraped through the leader, so without one, MezzoNoLeader fires instead. After a failover, Prometheus also keeps
+      # trying the previous leader. The instance of an unreachable agent has no port.
+      - alert: MezzoMachineDown
+        expr: >-
+          max by (job, machine) (label_replace(up{job=~"mezzo.*", daemon="agent"}, "machine", "$1", "instance", "(.*?)(:[0-9]+)?")) == 0
+          and on (job) mezzo_master_elected == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "The agent on {{ $labels.machine }} doesn't answer, so its machine may be down. Run mezzo status."
       - alert: MezzoDaemonDown
-        expr: up{job=~"mezzo.*"} == 0 unless on (job, instance) up == 1
+        expr: up{job=~"mezzo.*", daemon!="agent"} == 0 unless on (job, instance) up == 1
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -44,6 +53,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is unhealthy. Its page /health says why."
+      # One alert for each topic of `mezzo status`. A problem's text may change while it lasts, so the text is no label of the alert.
+      # The texts name the jobs of all teams, so this alert must not get the label team.
+      - alert: MezzoProblem
+        expr: count by (job, topic) (mezzo_cluster_problem)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ range printf "mezzo_cluster_problem{job=%q, topic=%q}" $labels.job $labels.topic | query | sortByLabel "text" }}{{ .Labels.text }}.
+            {{ end }}Run mezzo status.
       - alert: MezzoAgentsMissing
         expr: max by (job) (mezzo_master_slaves_active) < 0.9 * max by (job) (max_over_time(mezzo_master_slaves_active[1h]))
         for: 5m
@@ -162,3 +181,29 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The backup of {{ $labels.volume }} on {{ $labels.machine }} is over an hour late. Run mezzo job volume list {{ $labels.volume }} --team {{ $labels.team }}."
+      # A certificate from ACME is renewed when a third of its life is left, which can be less than a day.
+      - alert: MezzoCertificateExpiring
+        expr: >-
+          max by (job, team, host) (mezzo_jobs_certificate_expiry_timestamp_seconds - time()
+            < clamp_max((mezzo_jobs_certificate_expiry_timestamp_seconds - mezzo_jobs_certificate_start_timestamp_seconds) / 4, 14 * 86400))
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate for {{ $labels.host }} expires soon, or has expired. Run mezzo job status for the job with that route."
+      - alert: MezzoClusterCertificateExpiring
+        expr: >-
+          mezzo_jobs_own_certificate_expiry_timestamp_seconds - time()
+          < clamp_max((mezzo_jobs_own_certificate_expiry_timestamp_seconds - mezzo_jobs_own_certificate_start_timestamp_seconds) / 4, 14 * 86400)
+        labels: {severity: critical}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires soon, or has expired. Run mezzo doctor on that machine."
+      # The haproxy_ series are from the front doors. Only `mezzo install monitoring` collects them.
+      - alert: MezzoRouteErrors
+        expr: >-
+          (sum by (backend, port) (increase(haproxy_backend_http_responses_total{code="5xx"}[5m])) >= 5)
+          / sum by (backend, port) (increase(haproxy_backend_http_responses_total[5m]))
+          * on (backend) group_left (job, team, job_name) max by (job, team, job_name, backend) (last_over_time(mezzo_jobs_backend_info[5m]))
+          > 0.05
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests to port {{ $labels.port }} of {{ $labels.job_name }} fail. Run mezzo job status {{ $labels.job_name }} --team {{ $labels.team }}."

@@ -98,3 +98,81 @@ tests:
       - expr: count by (job_name) (ALERTS{alertname="MezzoCrashLoop", alertstate="firing"})
         eval_time: 34m
         exp_samples: [{labels: '{job_name="looping"}', value: 1}]
+  # After 10 minutes, the machine dead dies, and the leader soon lists it without a port. The machine back has returned as a new agent.
+  # The machine left has left the cluster. The cluster headless has lost its only master, through which its agents were scraped.
+  - interval: 1m
+    input_series:
+      - {series: 'mezzo_master_elected{job="mezzo"}', values: '1x30'}
+      - {series: 'up{job="mezzo", daemon="agent", instance="dead:5051"}', values: '1x9 0 stale'}
+      - {series: 'up{job="mezzo", daemon="agent", instance="dead"}', values: '_x11 0x19'}
+      - {series: 'up{job="mezzo", daemon="agent", instance="back"}', values: '0x30'}
+      - {series: 'up{job="mezzo", daemon="agent", instance="back:5051"}', values: '1x30'}
+      - {series: 'up{job="mezzo", daemon="agent", instance="left:5051"}', values: '1x9 0 stale'}
+      - {series: 'mezzo_master_elected{job="mezzo-headless"}', values: '1x9 stale'}
+      - {series: 'up{job="mezzo-headless", daemon="agent", instance="a:5051"}', values: '1x9 0x20'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 9m, exp_samples: []}
+      - expr: count by (alertname, job, machine) (ALERTS{alertstate="firing"})
+        eval_time: 12m
+        exp_samples: &dead
+          - {labels: '{alertname="MezzoMachineDown", job="mezzo", machine="dead"}', value: 1}
+          - {labels: '{alertname="MezzoNoLeader", job="mezzo-headless"}', value: 1}
+      - {expr: 'count by (alertname, job, machine) (ALERTS{alertstate="firing"})', eval_time: 30m, exp_samples: *dead}
+  # After 10 minutes, a tenth of the requests to port 80 of web fail, on one of two front doors. Its port 81 has few errors among
+  # many requests, and the job quiet has had a single request.
+  - interval: 1m
+    input_series:
+      - {series: 'mezzo_jobs_backend_info{job="mezzo", team="t", job_name="web", backend="t.web.1"}', values: '1x30'}
+      - {series: 'mezzo_jobs_backend_info{job="mezzo", team="u", job_name="quiet", backend="u.quiet.2"}', values: '1x30'}
+      - {series: 'haproxy_backend_http_responses_total{instance="a", backend="t.web.1", port="80", code="2xx"}', values: '0+40x30'}
+      - {series: 'haproxy_backend_http_responses_total{instance="b", backend="t.web.1", port="80", code="2xx"}', values: '0+50x30'}
+      - {series: 'haproxy_backend_http_responses_total{instance="a", backend="t.web.1", port="80", code="5xx"}', values: '0x9 0+10x20'}
+      - {series: 'haproxy_backend_http_responses_total{instance="a", backend="t.web.1", port="81", code="4xx"}', values: '0+1000x30'}
+      - {series: 'haproxy_backend_http_responses_total{instance="a", backend="t.web.1", port="81", code="5xx"}', values: '0+10x30'}
+      - {series: 'haproxy_backend_http_responses_total{instance="a", backend="u.quiet.2", port="80", code="5xx"}', values: '0x15 1x15'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 10m, exp_samples: []}
+    alert_rule_test:
+      - alertname: MezzoRouteErrors
+        eval_time: 19m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: mezzo, team: t, job_name: web, backend: t.web.1, port: "80"}
+            exp_annotations: {summary: "10% of the requests to port 80 of web fail. Run mezzo job status web --team t."}
+  # The time is 0. A year's certificate has 14 days and 30 minutes left, and a day's has 6.5 hours left. The third one has expired.
+  - interval: 1m
+    input_series:
+      - {series: 'mezzo_jobs_certificate_start_timestamp_seconds{job="mezzo", team="t", host="year"}', values: '-30000000x40'}
+      - {series: 'mezzo_jobs_certificate_expiry_timestamp_seconds{job="mezzo", team="t", host="year"}', values: '1211400x40'}
+      - {series: 'mezzo_jobs_certificate_start_timestamp_seconds{job="mezzo", team="t", host="day"}', values: '-63000x40'}
+      - {series: 'mezzo_jobs_certificate_expiry_timestamp_seconds{job="mezzo", team="t", host="day"}', values: '23400x40'}
+      - {series: 'mezzo_jobs_certificate_start_timestamp_seconds{job="mezzo", team="t", host="expired"}', values: '-9000x40'}
+      - {series: 'mezzo_jobs_certificate_expiry_timestamp_seconds{job="mezzo", team="t", host="expired"}', values: '-60x40'}
+    promql_expr_test:
+      - {expr: count by (host) (ALERTS), eval_time: 29m, exp_samples: [{labels: '{host="expired"}', value: 1}]}
+      - expr: count by (alertname, team) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples: [{labels: '{alertname="MezzoCertificateExpiring", team="t"}', value: 3}]
+  # A master's certificate lasts 30 days. That of a has been renewed in time, and that of b has 7 days left.
+  - interval: 1m
+    input_series:
+      - {series: 'mezzo_jobs_own_certificate_start_timestamp_seconds{job="mezzo", instance="a"}', values: '-1296000x5'}
+      - {series: 'mezzo_jobs_own_certificate_expiry_timestamp_seconds{job="mezzo", instance="a"}', values: '1296000x5'}
+      - {series: 'mezzo_jobs_own_certificate_start_timestamp_seconds{job="mezzo", instance="b"}', values: '-1987200x5'}
+      - {series: 'mezzo_jobs_own_certificate_expiry_timestamp_seconds{job="mezzo", instance="b"}', values: '604800x5'}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="MezzoClusterCertificateExpiring", instance="b"}', value: 1}]
+  # A problem lasts while its text changes.
+  - interval: 1m
+    input_series:
+      - {series: 'mezzo_cluster_problem{job="mezzo", topic="volumes", text="db is 95% full"}', values: '1 1 1 stale'}
+      - {series: 'mezzo_cluster_problem{job="mezzo", topic="volumes", text="db is 100% full"}', values: '_ _ _ 1 1 1 1 stale'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: MezzoProblem}
+      - eval_time: 6m
+        alertname: MezzoProblem
+        exp_alerts:
+          - exp_labels: {job: mezzo, topic: volumes, severity: warning}
+            exp_annotations: {summary: "db is 100% full. Run mezzo status."}
+      - {eval_time: 8m, alertname: MezzoProblem}

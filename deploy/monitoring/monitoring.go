@@ -1,4 +1,4 @@
-// Package monitoring embeds the alerting rules that `mezzo install monitoring` installs.
+// Package monitoring has the alerting rules that `mezzo install monitoring` installs, and the routes of alerts to teams.
 package monitoring
 
 import _ "embed"

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
 	"testing"
 
@@ -21,31 +20,39 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 	"github.com/mezzo-cluster/mezzo/test/lan"
+	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
-// saveMonitoringImage builds an image around a program from a Debian package, and saves the image in dir. Like the official image,
-// it has the program as its entrypoint, runs as nobody, and has a data folder. The last arguments name more files to copy from the package.
-func saveMonitoringImage(t *testing.T, dir, as, program string, others ...string) {
+// saveMonitoringImages saves the images "prometheus" and "alertmanager" in dir. They trust the certificate mail.pem, which goes there too.
+func saveMonitoringImages(t *testing.T, dir string) {
+	t.Helper()
+	certify := exec.CommandContext(t.Context(), "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=mail",
+		"-addext", "subjectAltName=IP:10.7.0.254", "-keyout", "mail.key", "-out", "mail.pem")
+	certify.Dir = dir
+	if out, err := certify.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	saveMonitoringImage(t, dir, "prometheus")
+	saveMonitoringImage(t, dir, "alertmanager")
+}
+
+// saveMonitoringImage builds an image around a program. Like the official image, it has the program as its entrypoint, runs as
+// nobody, and has a data folder.
+func saveMonitoringImage(t *testing.T, dir, as string) {
 	t.Helper()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
-			t.Fatalf("%v; run scripts/deps e2e", err)
+			t.Fatalf("%v; run scripts/deps monitoring", err)
 		}
 	}
 	cache, err := os.UserCacheDir()
 	check(err)
-	unpacked := filepath.Join(cache, "mezzo-test", program)
-	sources := map[string]string{"/bin/" + as: filepath.Join(unpacked, "usr/bin", program)}
-	libraries, err := exec.CommandContext(t.Context(), "ldd", sources["/bin/"+as]).Output()
-	check(err)
-	for _, path := range regexp.MustCompile(`/\S+`).FindAllString(string(libraries), -1) {
-		sources[path] = path
+	sources := map[string]string{
+		"/bin/" + as:                         filepath.Join(cache, "mezzo-test/monitoring", as),
+		"/etc/passwd":                        cluster.Write(t, t.TempDir(), "passwd", "nobody:x:65534:65534:nobody:/home:/bin/false\n"),
+		"/etc/ssl/certs/ca-certificates.crt": filepath.Join(dir, "mail.pem"),
 	}
-	for _, path := range others {
-		sources[path] = filepath.Join(unpacked, path)
-	}
-	sources["/etc/passwd"] = cluster.Write(t, t.TempDir(), "passwd", "nobody:x:65534:65534:nobody:/home:/bin/false\n")
 	var content bytes.Buffer
 	w := tar.NewWriter(&content)
 	check(w.WriteHeader(&tar.Header{Name: as + "/", Typeflag: tar.TypeDir, Mode: 0o755, Uid: 65534, Gid: 65534}))
@@ -73,44 +80,54 @@ func saveMonitoringImage(t *testing.T, dir, as, program string, others ...string
 	check(tarball.WriteToFile(filepath.Join(dir, as+":latest.tar"), tag, image))
 }
 
-// alertReceivers starts a webhook and a mail server next to the cluster. They write what they receive to the files "hooked" and "mailed".
-const alertReceivers = `
-cat >receive.py <<-'END'
-import http.server, socketserver, threading
+// runMonitored runs a script after testdata/monitoring/prelude.sh, which starts a webhook and a mail server next to the cluster.
+func runMonitored(t *testing.T, shared, script string, want ...string) {
+	t.Helper()
+	saveMonitoringImages(t, shared)
+	receivers, err := os.ReadFile("testdata/monitoring/receive.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster.Write(t, shared, "receive.py", string(receivers))
+	t.Log(lan.RunMachines(t, shared, lan.Source(t, "testdata/monitoring/prelude.sh")+script, want...))
+}
 
-class Hook(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        open("hooked", "ab", 0).write(self.rfile.read(int(self.headers["Content-Length"])) + b"\n")
-        self.send_response(200)
-        self.end_headers()
+// When the machine of either copy dies, the other copy sends one alert about that, and still draws the last day.
+func TestAlertsSurviveAMachine(t *testing.T) {
+	t.Parallel()
+	runMonitored(t, t.TempDir(), lan.Source(t, "testdata/monitoring/machines.sh"),
+		`^without m2: MezzoMachineDown m2$`, `^without m1: MezzoNoLeader,MezzoSchedulerNoLeader$`)
+}
 
-class Mail(socketserver.StreamRequestHandler):
-    def handle(self):
-        self.wfile.write(b"220 test\r\n")
-        in_data = False
-        for line in self.rfile:
-            open("mailed", "ab", 0).write(line)
-            if not in_data or line == b".\r\n":
-                in_data = line == b"DATA\r\n"
-                self.wfile.write({b"DATA": b"354", b"QUIT": b"221"}.get(line[:4], b"250") + b" ok\r\n")
+// The front door's metrics reach a job's page and its alerts. An administrator adds a rule and a target. Each team gets only its
+// own alerts, although a target claims to be another team's.
+func TestAlertsOfTeams(t *testing.T) {
+	t.Parallel()
+	shared := t.TempDir()
+	saveHAProxyImage(t, shared)
+	runMonitored(t, shared, lan.Source(t, "testdata/monitoring/teams.sh"), `names the team shpo, which doesn't exist`,
+		`^shop: MezzoRouteErrors shop store/web$`, `^bank: Unbalanced bank$`, `^mail: Greeting$`,
+		`^ops: Greeting mail,MezzoRouteErrors shop store/web,Unbalanced bank$`)
+}
 
-threading.Thread(target=socketserver.ThreadingTCPServer(("10.7.0.254", 2525), Mail).serve_forever).start()
-socketserver.ThreadingTCPServer(("10.7.0.254", 8000), Hook).serve_forever()
-END
-python3 receive.py 2>/dev/null &
-`
+// Monitoring from the release gets its second copy, and keeps its metrics and its settings.
+func TestUpgradeMonitoring(t *testing.T) {
+	t.Parallel()
+	source, err := exec.CommandContext(t.Context(), "git", "show", recorded.Release+":frameworks/jobs/catalog/monitoring.hcl").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	shared := t.TempDir()
+	cluster.Write(t, shared, "release.hcl", string(source))
+	runMonitored(t, shared, lan.Source(t, "testdata/monitoring/upgrade.sh"), `^all steps have passed$`)
+}
 
-// One command installs monitoring on a new cluster. An alert about a crash loop reaches a webhook and a mail server.
+// One command installs monitoring on a new cluster. An alert about a crash loop reaches a webhook, and a mail server on port 465.
 // Only the job's own team can see the job's metrics for the last day.
 func TestInstallMonitoring(t *testing.T) {
-	shared := t.TempDir()
-	saveMonitoringImage(t, shared, "prometheus", "prometheus")
-	const templates = "/usr/share/prometheus/alertmanager/"
-	saveMonitoringImage(t, shared, "alertmanager", "prometheus-alertmanager", templates+"default.tmpl", templates+"email.tmpl")
-	lan.RunMachines(t, shared, alertReceivers+`
+	runMonitored(t, t.TempDir(), `
 		cluster 1
 		teams shop bank
-		api() { curl -sS -m 30 --cacert ca.pem -u "$1:$(cat $1)" -w ' status %{http_code}\n' "https://10.7.0.1:$2"; }
 		cat >jobs.hcl <<-'END'
 		job "store/loop" {
 		  restart { max_delay = "3s" }
@@ -133,17 +150,16 @@ func TestInstallMonitoring(t *testing.T) {
 		refused 'only an administrator can install monitoring' as shop-dev install monitoring --yes
 		refused 'webhook must be a URL' as admin install monitoring --yes --set webhook=10.7.0.254
 		refused 'set smtp=HOST:PORT, mail_to and mail_from' as admin install monitoring --yes --set smtp=10.7.0.254:2525
-		as admin install monitoring --yes --set image=prometheus --set alertmanager_image=alertmanager --set machines=m1 \
-			--set interval=3s --set size=512MiB --set mem=300 --set 'webhook=http://10.7.0.254:8000/#: "x"' \
-			--set smtp=10.7.0.254:2525 --set smtp_tls=false --set mail_to=ops@shop.test --set mail_from=mezzo@shop.test
-		as admin job status --team mezzo-monitoring monitoring
+		as admin install monitoring --yes "${small[@]}" --set machines=m1 --set 'webhook=http://10.7.0.254:8000/ops#: "x"' \
+			--set smtp=10.7.0.254:465 --set mail_to=ops@shop.test --set mail_from=mezzo@shop.test
+		monitoring status | grep 'is deployed, 1 of 1 ready'
+		as admin status
 		as admin forward --until-input-ends --team mezzo-monitoring monitoring 9090:9090 < <(sleep 1000) >/dev/null 2>&1 &
 		ask() { curl -fsS -m 30 http://127.0.0.1:9090/api/v1/query --data-urlencode "query=$1" | jq -e '.data.result | length > 0'; }
-		eventually "ask 'count(count by (daemon) (up == 1)) == 3'"
-		eventually 'grep MezzoCrashLoop hooked && grep "Subject:.*MezzoCrashLoop" mailed'
-		jq -r '.alerts[].labels | select(.alertname == "MezzoCrashLoop") | "alert: \(.team) \(.job_name)"' hooked
+		eventually "ask 'count(count by (daemon) (up{daemon!=\"status\"} == 1)) == 3'"
+		eventually 'grep MezzoCrashLoop hook-ops && grep "Subject:.*MezzoCrashLoop" mailed'
+		jq -r '.alerts[].labels | select(.alertname == "MezzoCrashLoop") | "alert: \(.team) \(.job_name)"' hook-ops
 
-		day() { api shop-dev 5050/ui/jobs/v1/day/$1 | sed 's/ status 200$//' | jq -e ".series | $2"; }
 		eventually "day store/loop '.failures[-1].value >= 3 and .kills_memory[-1].value >= 3'"
 		eventually "day store/web '.mem[-1].value > 0 and .cpus and .failures[-1].value == 0'"
 		echo other team: $(api bank-dev '5055/v1/day/store/web?team=shop')
@@ -170,7 +186,7 @@ print(hmac.new(sys.stdin.read().split()[0].encode(), b"mezzo scheduler login v1\
 
 		power_on 2
 		serve 2 join $(on 1 mezzo cluster token --master) >/dev/null
-		eventually "ask 'count(up == 1) == 6'"
+		eventually "ask 'count(up{daemon!=\"status\"} == 1) == 6'"
 		eventually 'curl -fsS http://127.0.0.1:9090/api/v1/status/config | grep 10.7.0.2:5050/prometheus-targets'
 
 		then=$(date +%s)

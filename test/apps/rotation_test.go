@@ -14,9 +14,7 @@ import (
 // With --compromised, the tokens and secrets from before don't.
 func TestRotationReachesAllHolders(t *testing.T) {
 	shared := t.TempDir()
-	saveMonitoringImage(t, shared, "prometheus", "prometheus")
-	const templates = "/usr/share/prometheus/alertmanager/"
-	saveMonitoringImage(t, shared, "alertmanager", "prometheus-alertmanager", templates+"default.tmpl", templates+"email.tmpl")
+	saveMonitoringImages(t, shared)
 	if err := os.CopyFS(filepath.Join(shared, "mezzo_framework"), os.DirFS("../../sdk/python/mezzo_framework")); err != nil {
 		t.Fatal(err)
 	}

@@ -139,5 +139,5 @@ func TestPrometheusFindsAllDaemons(t *testing.T) {
 	c.AwaitLeader(masters, first)
 	await(fmt.Sprintf(`up{daemon="agent", via=%q} == 1`, c.Address))
 	await(fmt.Sprintf(`up{daemon="agent", via=%q} == 0`, first))
-	await(fmt.Sprintf(`ALERTS{alertname="MezzoDaemonDown", instance=%q} and on () absent(ALERTS{alertname="MezzoDaemonDown", daemon="agent"})`, first))
+	await(fmt.Sprintf(`ALERTS{alertname="MezzoDaemonDown", instance=%q} and on () absent(ALERTS{alertname="MezzoMachineDown"})`, first))
 }

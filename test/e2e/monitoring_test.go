@@ -11,19 +11,20 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
-// prometheusCommand returns a command of the Prometheus that `make deps` has unpacked. It runs in deploy/monitoring.
+// prometheusCommand returns a command of the Prometheus that `make deps` has installed. It runs in deploy/monitoring.
 func prometheusCommand(t *testing.T, program string, args ...string) *exec.Cmd {
 	t.Helper()
 	cache, err := os.UserCacheDir()
-	path := filepath.Join(cache, "mezzo-test/prometheus/usr/bin", program)
+	path := filepath.Join(cache, "mezzo-test/monitoring", program)
 	if err != nil || !cluster.Exists(path) {
-		t.Fatalf("there is no %s: run `make deps`", path)
+		t.Fatalf("there is no %s: run `scripts/deps monitoring`", path)
 	}
 	cmd := exec.CommandContext(t.Context(), path, args...)
 	cmd.Dir = filepath.Join(cluster.Suite.Root, "deploy/monitoring")
@@ -137,7 +138,8 @@ func TestDashboardAndAlerts(t *testing.T) {
 	if len(queries) < 50 {
 		t.Fatalf("found only %d queries", len(queries))
 	}
-	for _, query := range queries {
+	// This cluster has no routes, no TLS and no target for the list of problems. The tests in test/apps have them.
+	for _, query := range slices.DeleteFunc(queries, regexp.MustCompile(`certificate|backend_info|cluster_problem`).MatchString) {
 		await(query)
 	}
 	await(`absent(ALERTS{alertname!="MezzoMasterSlow"})`) // the machine may be busy

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -37,6 +38,7 @@ const prometheusJob = `job "monitoring" {
 
 // lastNight returns the metrics of the last ten hours. Six hours ago, the job store/web of team "shop" ran out of memory three times.
 // After that, the metrics have a gap of about an hour. Team "bank" has a larger job of the same name.
+// Each of the two jobs has had 420 requests, of which 20 have failed.
 func lastNight() string {
 	const minutes, crash = 600, 240
 	var text strings.Builder
@@ -59,10 +61,21 @@ func lastNight() string {
 	series("memory_requested_bytes", `team="shop"`, 128<<20, 128<<20)
 	series("failures_total", `team="shop"`, 0, 4)
 	series("kills_total", `team="shop",reason="memory"`, 0, 3)
+	for _, team := range []string{"shop", "bank"} {
+		labels := fmt.Sprintf(`backend=%q,port="http"`, frontdoor.BackendPrefix(team, "store/web"))
+		door := func(name string, value func(minute int64) float64) {
+			for m := range int64(minutes) {
+				fmt.Fprintf(&text, "haproxy_backend_%s%s} %g %d\n", name, labels, value(m), now-(minutes-m)*60)
+			}
+		}
+		door(`http_responses_total{code="2xx",`, func(m int64) float64 { return float64(min(max(0, m-100), 400)) })
+		door(`http_responses_total{code="5xx",`, func(m int64) float64 { return float64(min(max(0, m-crash), 20)) })
+		door(`response_time_average_seconds{`, func(int64) float64 { return 0.04 })
+	}
 	return text.String() + "# EOF\n"
 }
 
-// installPrometheus runs Debian's Prometheus with the metrics of lastNight.
+// installPrometheus runs Prometheus with the metrics of lastNight.
 func (s *listedScene) installPrometheus(t *testing.T) {
 	cache, err := os.UserCacheDir()
 	must(t, err)
@@ -70,10 +83,10 @@ func (s *listedScene) installPrometheus(t *testing.T) {
 	cluster.Write(t, dir, "metrics", lastNight())
 	fill := exec.CommandContext(t.Context(), "sh", "-ec",
 		`"$0/promtool" tsdb create-blocks-from openmetrics metrics data; cp "$0/prometheus" .; chown -R nobody .`,
-		filepath.Join(cache, "mezzo-test/prometheus/usr/bin"))
+		filepath.Join(cache, "mezzo-test/monitoring"))
 	fill.Dir = dir
 	if out, err := fill.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s; run `make deps`", err, out)
+		t.Fatalf("%v: %s; run `scripts/deps monitoring`", err, out)
 	}
 	teams := cluster.Write(t, dir, "teams.hcl", fmt.Sprintf(`team "mezzo-monitoring" { host_paths = [%q] }`, dir))
 	s.succeed(s.Mezzo("team", "apply", "--yes", teams))
@@ -104,6 +117,7 @@ func TestLastDay(t *testing.T) {
 	s.installPrometheus(t)
 	p.visit("/jobs")
 	p.visit("/jobs/store%2Fweb", "0.35 at most, of 0.4 allocated", "120 MB at most, of 128 MB allocated", "4 failures 3 out of memory")
+	p.shows("420 requests through the front door", "20 errors with a status from 500 up", "40 ms on average")
 	p.hides("GPUs in the last day")
 	p.until(`document.querySelectorAll('[aria-label="Memory in the last day"] polyline').length === 2`)
 	p.inspect("one-day")

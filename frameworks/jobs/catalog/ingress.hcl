@@ -78,6 +78,12 @@ job "ingress" {
     cpus  = var.cpus
     mem   = var.mem
 
+    # HAProxy's metrics, for `mezzo install monitoring`.
+    expose {
+      port  = 8405
+      teams = ["mezzo-monitoring"]
+    }
+
     front_door {
       http_port     = var.http_port
       https_port    = var.https_port

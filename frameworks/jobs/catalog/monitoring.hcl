@@ -33,9 +33,26 @@ variable "smtp_password" {
 }
 
 variable "smtp_tls" {
-  description = "Whether the mail server must offer TLS"
+  description = "Whether the mail server must offer TLS. Port 465 always has it"
   type        = bool
   default     = true
+}
+
+variable "team_alerts" {
+  description = "Who gets a team's own alerts, as TEAM=URL or TEAM=MAIL_ADDRESS, separated by spaces"
+  default     = ""
+  sensitive   = true
+}
+
+variable "rules" {
+  description = "More rules for Prometheus: the text of a file that begins with groups:"
+  default     = ""
+}
+
+variable "scrape_configs" {
+  description = "More targets for Prometheus: the text of a file that begins with scrape_configs:"
+  default     = ""
+  sensitive   = true
 }
 
 variable "machines" {
@@ -44,13 +61,13 @@ variable "machines" {
 }
 
 variable "image" {
-  description = "The image with Prometheus 2.42 or newer"
-  default     = "prom/prometheus:v3.5.0"
+  description = "The image with Prometheus 2.43 or newer"
+  default     = "prom/prometheus:v3.17.1"
 }
 
 variable "alertmanager_image" {
-  description = "The image with Alertmanager 0.25 or newer"
-  default     = "prom/alertmanager:v0.28.1"
+  description = "The image with Alertmanager 0.25 or newer, and for port 465, 0.31 or newer"
+  default     = "prom/alertmanager:v0.35.1"
 }
 
 variable "interval" {
@@ -59,7 +76,7 @@ variable "interval" {
 }
 
 variable "size" {
-  description = "The size of the volume"
+  description = "The size of each copy's volume"
   default     = "10GiB"
 }
 
@@ -79,9 +96,73 @@ variable "mem" {
   default     = 1024
 }
 
+locals {
+  teams = mezzo_team_alerts(var.team_alerts)
+
+  # `mezzo install` reads settings back from the files of the installed job, which may be from an earlier release. It matches the
+  # text around each variable, but lets an object's attribute match anything. So text that may change between releases belongs here.
+  texts = {
+    # Only the leading master lists the agents, so Prometheus asks all masters.
+    # The Alertmanager on loopback is listed by itself, so that alerts go out while no scheduler can update this file.
+    prometheus = <<-END
+      rule_files: [alerts.yml, rules.yml]
+      scrape_config_files: [scrape_configs.yml]
+      alerting:
+        alertmanagers:
+          - static_configs:
+              - targets: ["127.0.0.1:9093"%%{ for e in endpoints("monitoring") }, "$${e.address}:9093"%%{ endfor }]
+      scrape_configs:
+        - job_name: front-doors
+          params: {scope: [backend]}
+          static_configs: [{targets: [%%{ for door in front_doors() }"$${door}", %%{ endfor }]}]
+          metric_relabel_configs:
+            - {source_labels: [__name__], regex: "haproxy_backend_(http_responses_total|response_time_average_seconds)", action: keep}
+            - {source_labels: [proxy], regex: &route '(.+)\.([^.]+)\.[0-9]+(-grpc)?', action: keep}
+            - {source_labels: [proxy], regex: *route, target_label: backend, replacement: $1}
+            - {source_labels: [proxy], regex: *route, target_label: port, replacement: $2}
+        - job_name: mezzo
+          scheme: https
+          tls_config: &tls {ca_file: /run/mezzo/ca.pem}
+          basic_auth: &login {username: mezzo-metrics, password_file: /run/mezzo/metrics-secret}
+          metric_relabel_configs: [{action: labeldrop, regex: via}]
+          http_sd_configs:
+      %%{ for master in masters() }
+            - {url: "https://$${master}/prometheus-targets", refresh_interval: 15s, tls_config: *tls, basic_auth: *login}
+      %%{ endfor }
+    END
+
+    routing = <<-END
+      %{if var.smtp != ""}
+      global:
+        smtp_require_tls: ${var.smtp_tls}
+        smtp_smarthost: |-
+          ${var.smtp}
+        smtp_from: |-
+          ${var.mail_from}
+        smtp_auth_username: |-
+          ${var.smtp_user}
+        smtp_auth_password: |-
+          ${var.smtp_password}
+      %{endif}
+      route:
+        receiver: people
+        group_by: [alertname, team, job_name]
+        group_wait: 10s
+        routes:${local.teams.routes}
+        - receiver: people
+    END
+  }
+}
+
 # The job must be in the team mezzo-monitoring, whose tasks get the files in /run/mezzo from the scheduler.
-# Neither program has logins, so both listen only on the loopback that they share.
+# Neither program has logins. Prometheus listens only on loopback, and the network lets only this team reach Alertmanager.
+#
+# The two copies are on different machines, because each has a volume. They collect the same metrics, and each Prometheus sends its
+# alerts to both Alertmanagers, which tell each other what they have delivered.
 job "monitoring" {
+  count        = 2
+  fit_machines = true
+
   constraint "hostname" { like = var.machines }
 
   task {
@@ -89,6 +170,7 @@ job "monitoring" {
     cpus         = 0.2
     mem          = var.mem
     limits       = { cpus = 2 }
+    networks     = ["cluster"]
     kill_timeout = "1m"
     files        = { "/run/mezzo/alerts.yml" = mezzo_alerts() }
 
@@ -105,27 +187,18 @@ job "monitoring" {
       size = var.size
     }
 
-    # Only the leading master lists the agents, so Prometheus asks all masters. The template follows them as they come and go.
+    # The template follows the masters, the front doors and the other copy as they come and go.
     file "/run/mezzo/prometheus.yml" {
       template = true
       signal   = "SIGHUP"
       content  = <<-END
         global: {scrape_interval: ${var.interval}, evaluation_interval: ${var.interval}}
-        rule_files: [alerts.yml]
-        alerting:
-          alertmanagers: [{static_configs: [{targets: ["127.0.0.1:9093"]}]}]
-        scrape_configs:
-          - job_name: mezzo
-            scheme: https
-            tls_config: &tls {ca_file: /run/mezzo/ca.pem}
-            basic_auth: &login {username: mezzo-metrics, password_file: /run/mezzo/metrics-secret}
-            metric_relabel_configs: [{action: labeldrop, regex: via}]
-            http_sd_configs:
-        %%{ for master in masters() }
-              - {url: "https://$${master}/prometheus-targets", refresh_interval: 15s, tls_config: *tls, basic_auth: *login}
-        %%{ endfor }
+        ${local.texts.prometheus}
       END
     }
+
+    file "/run/mezzo/rules.yml" { content = var.rules }
+    file "/run/mezzo/scrape_configs.yml" { content = var.scrape_configs }
 
     ready {
       number   = 9090
@@ -140,20 +213,25 @@ job "monitoring" {
     cpus      = 0.1
     mem       = 128
 
+    # Without the last flag, Alertmanager would refuse to start if the cluster's range of addresses isn't a private one.
     args = [
       "--config.file=/run/mezzo/alertmanager.yml",
-      "--web.listen-address=127.0.0.1:9093",
-      "--cluster.listen-address=",
+      "--web.listen-address=:9093",
       "--storage.path=/alertmanager/silences",
+      "--cluster.peer=tasks.monitoring.mezzo-monitoring.mezzo:9094",
+      "--cluster.allow-insecure-public-advertise-address-discovery",
     ]
 
     volume "/alertmanager" { name = "mezzo-monitoring_data" }
 
+    # Only `mezzo install` reads this, to keep the setting.
+    file "/run/mezzo/team_alerts" { content = var.team_alerts }
+
     # The values are on lines of their own, where YAML needs no quotes.
     file "/run/mezzo/alertmanager.yml" {
       content = <<-END
-        route: {receiver: people, group_by: [alertname, team, job_name], group_wait: 10s}
-        receivers:
+        ${local.texts.routing}
+        receivers:${local.teams.receivers}
           - name: people
         %{if var.webhook != ""}
             webhook_configs:

@@ -149,7 +149,7 @@ func (s Stored) Expiring(team string, j *job.Job, now time.Time) (lines []string
 func (s Stored) status(c Claim, now time.Time) job.CertificateStatus {
 	h := s.host(c.Host)
 	b, source := h.serving()
-	status := job.CertificateStatus{Host: c.Host, Source: source, Issuer: b.Issuer, Expires: b.NotAfter}
+	status := job.CertificateStatus{Host: c.Host, Source: source, Issuer: b.Issuer, Starts: b.NotBefore, Expires: b.NotAfter}
 	switch {
 	case h.Team == "" || !h.Unused.IsZero():
 		status.Problem = "the route isn't served yet"

@@ -23,6 +23,9 @@ const (
 	settingsKey = "package_settings"
 )
 
+// earlierDefaults are images that were defaults before jobs had settingsKey. Nobody has chosen them, so they give way to today's.
+var earlierDefaults = []string{"prom/prometheus:v3.5.0", "prom/alertmanager:v0.28.1"}
+
 // installed is what an earlier installation of a package has left.
 type installed struct {
 	// versions has the current version of each of the package's jobs, or 0.
@@ -61,7 +64,7 @@ func storedSettings(f *jobfile.File, specs []*job.Spec) (values map[string]strin
 	var recorded map[string]*string
 	if json.Unmarshal([]byte(cmp.Or(specs...).Meta[settingsKey]), &recorded) != nil {
 		for _, v := range f.Variables {
-			if v.Default != nil && inferred[v.Name] == f.DefaultOf(v) {
+			if v.Default != nil && inferred[v.Name] == f.DefaultOf(v) || slices.Contains(earlierDefaults, inferred[v.Name]) {
 				delete(inferred, v.Name)
 			}
 		}

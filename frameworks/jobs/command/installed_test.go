@@ -1,8 +1,10 @@
 package command
 
 import (
+	"bytes"
 	"encoding/json"
 	"maps"
+	"os/exec"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/catalog"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/test/promises/recorded"
 )
 
 // storedJobs returns a file's jobs as a scheduler would return them.
@@ -40,6 +43,7 @@ func TestSettingsAreInferredFromEveryPackage(t *testing.T) {
 		"monitoring": {
 			"", "webhook=https://example.com/t0ken|interval=5s|size=1GiB|keep=2d|keep_size=1GB|mem=512|alertmanager_image=a:1|image=p:1",
 			"smtp=mail:25|mail_to=a@b, c@d|mail_from=e@f|smtp_user=u|smtp_password=p: 1|smtp_tls=false|machines=m",
+			"team_alerts=a=https://example.com/t0ken\nb=c@d|rules=groups: []\n|scrape_configs=scrape_configs: []|smtp=mail:465",
 		},
 		"ray": {
 			"", "private=false",
@@ -65,6 +69,45 @@ func TestSettingsAreInferredFromEveryPackage(t *testing.T) {
 			if len(unknown) > 0 || !reflect.DeepEqual(storedJobs(t, f, got), stored) || settings == "" && len(got) > 0 {
 				t.Errorf("%s: got %q and the unknown %v, want %q", name, got, unknown, want)
 			}
+		}
+	}
+}
+
+// The release's monitoring has no record of its settings, and its files differ from today's.
+func TestSettingsOfTheReleasesMonitoring(t *testing.T) {
+	t.Parallel()
+	source, err := exec.CommandContext(t.Context(), "git", "show", recorded.Release+":frameworks/jobs/catalog/monitoring.hcl").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	old, err := jobfile.Read("monitoring", bytes.NewReader(source))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, _ := catalog.Catalog("").Get(t.Context(), "monitoring")
+	for _, chosen := range []map[string]string{{}, {
+		"webhook": "https://example.com/t0ken", "interval": "5s", "image": "p:1", "size": "1GiB", "machines": "m",
+		"smtp": "mail:465", "mail_to": "a@b", "mail_from": "c@d", "smtp_user": "u", "smtp_password": "p: 1", "smtp_tls": "false",
+	}} {
+		if got, unknown := storedSettings(f, storedJobs(t, old, chosen)); !maps.Equal(got, chosen) || len(unknown) > 0 {
+			t.Errorf("got %q and the unknown %v, want %q", got, unknown, chosen)
+		}
+	}
+}
+
+func TestBadTeamAlerts(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]string{
+		"shop":                            "entry 1 of team_alerts must be",
+		"a=http://h/ shop=ftp://u@t0ken/": "entry 2 of team_alerts must be",
+		"shop=https:///t0ken":             "entry 1 of team_alerts must be",
+		`a"b=http://h/t0ken`:              "entry 1 of team_alerts must be",
+		"shop=http://h/t0ken shop=a@b":    "names the team shop twice",
+		"shop=a@b,c@d":                    "to mail alerts to the team shop, set smtp",
+	} {
+		_, err := checkTeamAlerts(map[string]string{"team_alerts": text})
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "t0ken") {
+			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 	}
 }

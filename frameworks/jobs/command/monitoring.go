@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/deploy/monitoring"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
@@ -33,12 +34,19 @@ func (i *installer) enterMonitoringTeam(ctx context.Context) error {
 	if err := checkReceivers(i.values.Values); err != nil {
 		return err
 	}
+	alerted, err := checkTeamAlerts(i.values.Values)
+	if err != nil {
+		return err
+	}
 	masters, err := i.logins.Client()
 	if err != nil {
 		return err
 	}
 	note := "add team " + team.Monitoring
-	err = replica.Edit(ctx, replica.Client{Masters: masters}, replica.Teams, document.Cluster, note, addMonitoringTeam)
+	err = replica.Edit(ctx, replica.Client{Masters: masters}, replica.Teams, document.Cluster, note, func(d *team.Document) error {
+		warnOfUnknownTeams(d, alerted)
+		return addMonitoringTeam(d)
+	})
 	if leader.IsStatus(err, http.StatusForbidden) {
 		return fmt.Errorf("only an administrator can install monitoring: %w", err)
 	} else if err != nil && !errors.Is(err, errTeamExists) {
@@ -95,4 +103,23 @@ func checkReceivers(values map[string]string) error {
 		return errors.New("to get mail, set smtp=HOST:PORT, mail_to and mail_from")
 	}
 	return nil
+}
+
+func checkTeamAlerts(values map[string]string) ([]monitoring.TeamReceiver, error) {
+	alerted, err := monitoring.ParseTeamAlerts(values["team_alerts"])
+	for _, r := range alerted {
+		if r.Mail != "" && values["smtp"] == "" {
+			return nil, fmt.Errorf("to mail alerts to the team %s, set smtp=HOST:PORT, mail_to and mail_from", r.Team)
+		}
+	}
+	return alerted, err
+}
+
+// warnOfUnknownTeams doesn't refuse them, because the stored setting may name a team that has been removed since.
+func warnOfUnknownTeams(d *team.Document, alerted []monitoring.TeamReceiver) {
+	for _, r := range alerted {
+		if _, found := d.Teams[r.Team]; !found {
+			warn("team_alerts names the team %s, which doesn't exist.", r.Team)
+		}
+	}
 }

@@ -266,6 +266,9 @@ func (t *teams) current() (map[string]*openTeam, <-chan struct{}) {
 
 func (t *teams) principalOf(name string) (principal string, found bool) {
 	open, _ := t.current()
+	if open[name] == nil && name == team.Monitoring { // so that monitoring can be installed after the front door
+		return name, true
+	}
 	if open[name] == nil {
 		return "", false
 	}

@@ -21,23 +21,25 @@ var (
 	base64URL = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 )
 
-// backendPrefix returns the prefix of a job's backend names. It includes the team and the job, so that they appear in HAProxy's log.
-func backendPrefix(id jobID) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", id.team, id.name))
-	return fmt.Sprintf("%.30s.%.30s.%x", notInName.ReplaceAllString(id.team, "_"), notInName.ReplaceAllString(id.name, "_"), sum[:8])
+// BackendPrefix returns the prefix of a job's backend names. It includes the team and the job, so that they appear in HAProxy's log.
+// The backends for HTTP are named PREFIX.PORT.N and PREFIX.PORT.N-grpc. The monitoring package relies on that form.
+func BackendPrefix(team, name string) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", team, name))
+	return fmt.Sprintf("%.30s.%.30s.%x", notInName.ReplaceAllString(team, "_"), notInName.ReplaceAllString(name, "_"), sum[:8])
 }
 
 // backend is where an HTTP route's requests go, if they pass the rules.
 type backend struct {
+	port    string
 	servers []netip.AddrPort
 	rules   string
 }
 
 func (b backend) equal(o backend) bool {
-	return b.rules == o.rules && slices.Equal(b.servers, o.servers)
+	return b.port == o.port && b.rules == o.rules && slices.Equal(b.servers, o.servers)
 }
 
-// addRoutes adds a job's routes and their backends. HTTP routes with the same servers and rules share a backend.
+// addRoutes adds a job's routes and their backends. HTTP routes with the same port, servers and rules share a backend.
 func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 	var backends []backend
 	var tcpRoutes []job.Route
@@ -48,7 +50,7 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 			tcpRoutes = append(tcpRoutes, r)
 			continue
 		}
-		b := backend{targets.servers(r), guards.httpRules(r)}
+		b := backend{notInName.ReplaceAllString(r.Port, "_"), targets.servers(r), guards.httpRules(r)}
 		n := slices.IndexFunc(backends, b.equal)
 		if n < 0 {
 			n = len(backends)
@@ -59,14 +61,14 @@ func (e *entry) addRoutes(state *job.State, routes []job.Route) {
 			plainHTTP = "plain"
 		}
 		// The trailing slash keeps /api/ from matching /apix/.
-		e.add("routes.map", fmt.Sprintf("%s/ %s.%d+%s", strings.TrimSuffix(r.String(), "/"), e.key, n, plainHTTP))
+		e.add("routes.map", fmt.Sprintf("%s/ %s.%s.%d+%s", strings.TrimSuffix(r.String(), "/"), e.key, b.port, n, plainHTTP))
 	}
 	share := maxServers / (len(backends) + len(tcpRoutes))
 	for n, b := range backends {
-		servers := sample(b.servers, share)
+		name, servers := fmt.Sprintf("%s.%s.%d", e.key, b.port, n), sample(b.servers, share)
 		// Don't reuse connections. If an instance closed an idle one just as a request arrived, the instance would seem to have crashed.
-		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d", e.key, n), b.rules+"option http-server-close", servers)
-		e.addBackend("backends.cfg", fmt.Sprintf("%s.%d-grpc", e.key, n), b.rules+"timeout server 1h\ndefault-server proto h2", servers)
+		e.addBackend("backends.cfg", name, b.rules+"option http-server-close", servers)
+		e.addBackend("backends.cfg", name+"-grpc", b.rules+"timeout server 1h\ndefault-server proto h2", servers)
 	}
 	for _, r := range tcpRoutes {
 		name := fmt.Sprintf("%s.tcp-%d", e.key, r.TCPPort)

@@ -2,6 +2,7 @@ package frontdoor
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
@@ -69,4 +70,17 @@ func addTargets(addresses map[string]bool, r *job.Rendering) {
 			}
 		}
 	}
+}
+
+// Exporters returns the sorted addresses at which monitoring can read the front doors' metrics. The states are keyed by team name.
+func Exporters(states map[string]*job.State) (addresses []string) {
+	doors, _ := doorsOf(states)
+	for _, d := range doors {
+		// The address comes from the executor, so it isn't trusted.
+		if address, err := netip.ParseAddr(d.instance.IP); err == nil && address.Is4() && address.IsGlobalUnicast() {
+			addresses = append(addresses, netip.AddrPortFrom(address, job.DoorMetrics).String())
+		}
+	}
+	slices.Sort(addresses)
+	return addresses
 }

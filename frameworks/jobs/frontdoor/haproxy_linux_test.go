@@ -35,6 +35,7 @@ type proxy struct {
 	t           *testing.T
 	dir         string
 	http, https string
+	metrics     string
 	// tcp is the address on which the proxy listens for the front door's first TCP port.
 	tcp    string
 	door   *job.FrontDoor
@@ -72,9 +73,10 @@ func startDoor(t *testing.T, table *Table, door *job.FrontDoor) *proxy {
 	if _, err := os.Stat(program); err != nil {
 		t.Fatalf("%v; run scripts/deps", err)
 	}
-	plain, secure, tcp := listen(t), listen(t), listen(t)
+	plain, secure, tcp, metrics := listen(t), listen(t), listen(t), listen(t)
 	p := &proxy{t: t, dir: t.TempDir(), http: plain.Addr().String(), https: secure.Addr().String(), output: make(chan string, 1000), roots: x509.NewCertPool()}
-	p.door, p.tcp = door, tcp.Addr().String()
+	p.door, p.tcp, p.metrics = door, tcp.Addr().String(), metrics.Addr().String()
+	metrics.Close()
 	tcp.Close()
 	plain.Close()
 	secure.Close()
@@ -108,7 +110,7 @@ func startDoor(t *testing.T, table *Table, door *job.FrontDoor) *proxy {
 }
 
 func (p *proxy) write(table *Table) {
-	changes := []string{"bind :8080", "bind " + p.http, "bind :8443", "bind " + p.https, " 10.0.0.", " 127.0.0."}
+	changes := []string{"bind :8080", "bind " + p.http, "bind :8443", "bind " + p.https, "bind :8405", "bind " + p.metrics, " 10.0.0.", " 127.0.0."}
 	if p.door.TCPPorts != "" { // lower the limit on old HAProxy processes, so that the TCP test can exceed it
 		changes = append(changes, "bind :10000", "bind "+p.tcp, "most_old=50", "most_old=3")
 	}

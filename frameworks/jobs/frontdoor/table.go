@@ -11,6 +11,7 @@ import (
 	"text/template"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 )
 
 var (
@@ -39,6 +40,8 @@ type Table struct {
 	// parts holds the files that HAProxy's configuration is packed into, by path. omitted has the jobs that didn't fit.
 	parts   map[string]string
 	omitted map[jobID]bool
+	// monitors lists the addresses that may read the front doors' metrics, separated by spaces.
+	monitors string
 }
 
 type jobID struct{ team, name string }
@@ -64,8 +67,22 @@ func New(states map[string]*job.State, certificates Certificates) *Table {
 		t.parts[job.DoorPart(n)] = part
 		fmt.Fprintln(hash, len(part), part)
 	}
+	t.monitors = monitorsIn(states[team.Monitoring])
+	fmt.Fprintln(hash, t.monitors)
 	t.Tag = hash.Sum(nil)
 	return t
+}
+
+// monitorsIn returns the addresses of Prometheus in the monitoring team's state, which can be nil.
+func monitorsIn(state *job.State) string {
+	if state == nil || state.Job(job.MonitoringJob) == nil {
+		return ""
+	}
+	var addresses []string
+	for _, t := range targetsOf(state, job.MonitoringJob) {
+		addresses = append(addresses, t.address.String())
+	}
+	return strings.Join(addresses, " ")
 }
 
 // File returns the content of a file that job.FrontDoor.Files lists. It contains private keys.
@@ -74,8 +91,10 @@ func (t *Table) File(door *job.FrontDoor, path string) string {
 	case job.DoorScript:
 		return script
 	case job.DoorConfiguration:
-		redirect := portSuffix(door.PublicHTTPSPort(), 443)
-		return fill(configuration, map[string]any{"ListenHTTP": job.DoorHTTP, "ListenHTTPS": job.DoorHTTPS, "PortOfHTTPS": redirect})
+		return fill(configuration, map[string]any{
+			"ListenHTTP": job.DoorHTTP, "ListenHTTPS": job.DoorHTTPS, "PortOfHTTPS": portSuffix(door.PublicHTTPSPort(), 443),
+			"ListenMetrics": job.DoorMetrics, "Monitors": t.monitors,
+		})
 	case job.DoorTCPConfiguration:
 		outerPorts := map[int]int{}
 		for n, port := range door.RoutePorts() {
@@ -106,7 +125,7 @@ func (t *Table) jobEntries(thumbprint string) (entries []*entry) {
 		byJob[id] = append(byJob[id], r.Route)
 	}
 	for id, routes := range byJob {
-		e := &entry{team: id.team, key: backendPrefix(id), job: id}
+		e := &entry{team: id.team, key: BackendPrefix(id.team, id.name), job: id}
 		e.addRoutes(t.states[id.team], routes)
 		e.addExceptions(routes, t.exceptions)
 		e.addChallenges(routes, thumbprint)

@@ -10,6 +10,7 @@ type CertificateStatus struct {
 	// Secret names the team's secret that is expected to contain the certificate.
 	Secret  string    `json:"secret,omitempty"`
 	Issuer  string    `json:"issuer,omitempty"`
+	Starts  time.Time `json:"starts,omitzero"`
 	Expires time.Time `json:"expires,omitzero"`
 	// Problem says why the host has no certificate, or can't get a newer one.
 	Problem string `json:"problem,omitempty"`

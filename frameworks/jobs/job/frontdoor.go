@@ -11,6 +11,8 @@ import (
 const (
 	DoorHTTP  = 8080
 	DoorHTTPS = 8443
+	// DoorMetrics is the port of HAProxy's exporter. The packages ingress and monitoring have this number, too.
+	DoorMetrics = 8405
 	// DoorTCP is the container port for the first of FrontDoor.RoutePorts. The other route ports get consecutive numbers.
 	DoorTCP = 10000
 )

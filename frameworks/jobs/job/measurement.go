@@ -35,7 +35,8 @@ type Day struct {
 	End  int64 `json:"end,omitempty"`
 	Step int   `json:"step,omitempty"`
 	// Series has the keys cpus, mem (in bytes) and gpus, as well as cpus_requested, mem_requested and gpus_requested. It also
-	// has failures and kills_REASON, which are numbers of instances. A series omits the times for which there is no data.
+	// has failures and kills_REASON, which are numbers of instances. For each port of the job's routes, it has requests_PORT,
+	// errors_PORT (those with a status from 500 up) and latency_PORT (the mean, in seconds). A series omits the times without data.
 	Series map[string][]Point `json:"series,omitempty"`
 }
 

@@ -125,6 +125,8 @@ func (f *File) JobsWith(in hclfile.Inputs) ([]job.Spec, error) {
 
 		"python_modules": pythonModules(),
 		"mezzo_alerts":   newFunction(func([]cty.Value) (cty.Value, error) { return cty.StringVal(monitoring.Alerts), nil }),
+
+		"mezzo_team_alerts": newFunction(teamAlerts, "text"),
 	}})
 	if err := explain(problems); err != nil {
 		return nil, err

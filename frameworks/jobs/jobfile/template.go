@@ -27,6 +27,8 @@ type Template struct {
 	Jobs []string
 	// Masters implements the template function masters(). It returns nil while the addresses are unknown. Set it before calling Render.
 	Masters func() []string
+	// FrontDoors is the result of the template function front_doors().
+	FrontDoors []string
 
 	name  string
 	root  hclsyntax.Expression
@@ -75,9 +77,9 @@ func (t *Template) noteCall(n hclsyntax.Node) error {
 	if !ok {
 		return nil
 	}
-	want, known := map[string]int{"endpoints": 1, "masters": 0, "length": 1, "join": 2}[call.Name]
+	want, known := map[string]int{"endpoints": 1, "masters": 0, "front_doors": 0, "length": 1, "join": 2}[call.Name]
 	if !known || len(call.Args) != want || call.ExpandFinal {
-		return errors.New(`a template has the functions endpoints("JOB"), masters(), length(LIST) and join(SEPARATOR, LIST)`)
+		return errors.New(`a template has the functions endpoints("JOB"), masters(), front_doors(), length(LIST) and join(SEPARATOR, LIST)`)
 	}
 	if call.Name != "endpoints" {
 		return nil
@@ -130,6 +132,7 @@ func (t *Template) Render(endpoints func(job string) []Endpoint) (text string, e
 	functions := maps.Clone(templateFunctions)
 	functions["endpoints"] = newFunction(func(args []cty.Value) (cty.Value, error) { return lists[args[0].AsString()], nil }, "job")
 	functions["masters"] = newFunction(t.masters)
+	functions["front_doors"] = newFunction(func([]cty.Value) (cty.Value, error) { return tupleOf(t.FrontDoors), nil })
 	value, problems := t.root.Value(&hcl.EvalContext{Functions: functions})
 	if problems.HasErrors() {
 		return "", problems[0]
@@ -144,14 +147,19 @@ func (t *Template) Render(endpoints func(job string) []Endpoint) (text string, e
 }
 
 func (t *Template) masters([]cty.Value) (cty.Value, error) {
-	var all []cty.Value
-	for _, address := range t.Masters() {
-		all = append(all, cty.StringVal(address))
-	}
-	if all == nil {
+	addresses := t.Masters()
+	if len(addresses) == 0 {
 		return cty.NilVal, errors.New("the scheduler is still asking for the masters' addresses")
 	}
-	return cty.TupleVal(all), nil
+	return tupleOf(addresses), nil
+}
+
+func tupleOf(texts []string) cty.Value {
+	var all []cty.Value
+	for _, text := range texts {
+		all = append(all, cty.StringVal(text))
+	}
+	return cty.TupleVal(all)
 }
 
 // listOf converts endpoints to a tuple. It avoids a cty list, which would spend time comparing the types of its items.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -23,12 +24,24 @@ const (
 	growth = `sum by (reason) (clamp_min(METRIC - (last_over_time(METRIC[1h] offset 5m) or METRIC * 0), 0))`
 )
 
+// BACKEND is a placeholder for the label that selects a job's series among those of the front doors.
+const (
+	requests     = `sum by (port) (increase(haproxy_backend_http_responses_total{BACKEND}[5m]))`
+	serverErrors = `sum by (port) (increase(haproxy_backend_http_responses_total{BACKEND, code="5xx"}[5m]))`
+	// Each backend of each front door has its own mean, which counts as often as it has had requests.
+	latency = `sum by (port) (avg_over_time((haproxy_backend_response_time_average_seconds{BACKEND} > 0)[5m:15s])
+		* sum without (code) (increase(haproxy_backend_http_responses_total{BACKEND}[5m]))) / (` + requests + ` > 0)`
+)
+
 // DayQuery returns the URL path of the Prometheus query for a job's last 24 hours.
 func DayQuery(team, name string, now time.Time) string {
 	var parts []string
-	add := func(series, query string, g Gauge) {
-		query = strings.ReplaceAll(query, "METRIC", fmt.Sprintf("%s{team=%q, job_name=%q}", g.Name, team, name))
+	addQuery := func(series, query string) {
+		query = strings.ReplaceAll(query, "BACKEND", fmt.Sprintf("backend=%q", frontdoor.BackendPrefix(team, name)))
 		parts = append(parts, fmt.Sprintf(`label_replace(%s, "series", %q, "", "")`, query, series))
+	}
+	add := func(series, query string, g Gauge) {
+		addQuery(series, strings.ReplaceAll(query, "METRIC", fmt.Sprintf("%s{team=%q, job_name=%q}", g.Name, team, name)))
 	}
 	add("cpus", average, cpusUsed)
 	add("cpus_requested", peak, cpusRequested)
@@ -38,6 +51,9 @@ func DayQuery(team, name string, now time.Time) string {
 	add("gpus_requested", peak, gpusRequested)
 	add("failures", growth, failures)
 	add("kills_", growth+" > 0", kills)
+	addQuery("requests_", "round("+requests+")")
+	addQuery("errors_", "round("+serverErrors+")")
+	addQuery("latency_", "round("+latency+", 0.0001)")
 	return "/api/v1/query_range?" + url.Values{
 		"query": {strings.Join(parts, " or ")},
 		"start": {fmt.Sprint(now.Add(dayStep - 24*time.Hour).Unix())},
@@ -52,7 +68,7 @@ func ReadDay(body io.Reader, now time.Time) (job.Day, error) {
 		Error string
 		Data  struct {
 			Result []struct {
-				Metric struct{ Series, Reason string }
+				Metric struct{ Series, Reason, Port string }
 				Values [][2]json.Number
 			}
 		}
@@ -65,7 +81,7 @@ func ReadDay(body io.Reader, now time.Time) (job.Day, error) {
 	}
 	day := job.Day{Monitored: true, End: now.Unix(), Step: int(dayStep.Seconds()), Series: map[string][]job.Point{}}
 	for _, r := range answer.Data.Result {
-		name := r.Metric.Series + r.Metric.Reason
+		name := r.Metric.Series + r.Metric.Reason + r.Metric.Port
 		for _, pair := range r.Values {
 			at, _ := strconv.ParseFloat(string(pair[0]), 64) // the decoder has checked that both are numbers
 			value, _ := strconv.ParseFloat(string(pair[1]), 64)

@@ -15,6 +15,10 @@ var (
 	raftApplied = newGauge("raft_applied_index", "The index of the last entry of the Raft log that this scheduler has applied.")
 	raftVoters  = newGauge("raft_voters", "Schedulers that have a vote, whether or not they are running.")
 
+	ownExpiry = newGauge("own_certificate_expiry_timestamp_seconds",
+		"When this scheduler's certificate expires, in Unix time. On a machine from `mezzo cluster`, the master has the same one.")
+	ownStart = newGauge("own_certificate_start_timestamp_seconds", "When that certificate became valid, in Unix time.")
+
 	teamBlocked = teamGauge("team_blocked", "1 if the leader can't launch or kill the team's tasks, for example because no master accepts its login.")
 	jobs        = teamGauge("jobs", "Jobs that aren't stopped. The type is service, system, batch, cron or dispatch.", "type")
 	instances   = teamGauge("instances", "Instances that haven't ended. The phase is starting, running, draining, killing or unreachable.", "phase")
@@ -46,17 +50,20 @@ var (
 	lastBackup    = volumeGauge("volume_backup_last_success_timestamp_seconds", "The moment that the volume's latest backup shows, in Unix time. It's 0 if there is none.")
 
 	certificateExpiry = teamGauge("certificate_expiry_timestamp_seconds", "When the front door's certificate for a host of the team's routes expires, in Unix time.", "host")
+	certificateStart  = teamGauge("certificate_start_timestamp_seconds", "When that certificate became valid, in Unix time.", "host")
+	backendInfo       = teamGauge("backend_info",
+		"1 for a job with routes. The names of its backends in HAProxy's metrics and log begin with the label backend.", "job_name", "backend")
 )
 
 // Gauges returns all the metrics that a Scrape can report, except those in Scrape.Shared.
 func Gauges() []Gauge {
 	return []Gauge{
-		leader, hasLeader, raftTerm, raftApplied, raftVoters,
+		leader, hasLeader, raftTerm, raftApplied, raftVoters, ownExpiry, ownStart,
 		teamBlocked, jobs, instances, rollouts, queued, queueWait,
 		wanted, ready, rolloutIdle, rolledBack, lastRunFailed, lastSuccess, cronOverdue,
 		cpusRequested, cpusUsed, memRequested, memUsed, gpusRequested, gpusUsed, failures, kills,
 		volumeFull, backupFailed, backupOverdue, lastBackup,
-		certificateExpiry,
+		certificateExpiry, certificateStart, backendInfo,
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 )
 
@@ -27,6 +28,9 @@ func collectJobs(ch chan<- prometheus.Metric, t Team, now time.Time) {
 		if !j.Stopped && !j.Spec().IsParameterized() {
 			key := keyOf(j)
 			groups[key] = append(groups[key], j)
+		}
+		if len(j.Routes()) > 0 {
+			backendInfo.send(ch, 1, t.Name, j.Name, frontdoor.BackendPrefix(t.Name, j.Name))
 		}
 	}
 	samples, ended := cmp.Or(t.Tally, &Tally{}).read(now)

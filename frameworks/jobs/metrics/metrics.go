@@ -1,5 +1,5 @@
 // Package metrics exports a job scheduler's Prometheus metrics. Most are computed from the stored state at each scrape, so they survive
-// a leader change. The rest are kept in a Tally. Of the scheduler's packages, this one imports only job, certificate and store.
+// a leader change. The rest are kept in a Tally. Of the scheduler's packages, this one imports only job, certificate, frontdoor and store.
 package metrics
 
 import (

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/certificate"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/store"
 )
@@ -158,6 +159,7 @@ func TestCertificateExpiry(t *testing.T) {
 	}
 	got := scrape(t, leading, job.Change{Jobs: []*job.Job{routed("a", "shop.test"), routed("b", "shop.test"), routed("c", "new.test")}})
 	expect(t, got, map[string]float64{"certificate_expiry_timestamp_seconds{host=shop.test}": 1893456000})
+	expect(t, got, map[string]float64{"backend_info{backend=" + frontdoor.BackendPrefix("t", "a") + ",job_name=a}": 1})
 	if _, found := got["certificate_expiry_timestamp_seconds{host=new.test}"]; found {
 		t.Error("a host without a certificate has a series")
 	}

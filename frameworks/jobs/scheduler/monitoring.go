@@ -31,8 +31,8 @@ const (
 const (
 	// queryTime is the timeout for a Prometheus query. It's shorter than the master's timeout for requests to the scheduler.
 	queryTime = 10 * time.Second
-	// maxDay limits the size of Prometheus's response. A day of data takes about 100 kB.
-	maxDay = 1 << 20
+	// maxDay limits the size of Prometheus's response. A day of data takes about 100 kB, and 20 kB for each port with a route.
+	maxDay = 2 << 20
 )
 
 // Monitoring gives all teams access to the Prometheus that `mezzo install monitoring` runs. It's safe for concurrent use.
@@ -75,9 +75,8 @@ func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job
 	if j := state.Job(job.MonitoringJob); j == nil || j.Stopped {
 		return job.Day{}, nil
 	}
-	instances := state.Instances(job.MonitoringJob)
-	at := slices.IndexFunc(instances, (*job.Instance).Serving)
-	if at < 0 {
+	copies, _ := job.Split(state.Instances(job.MonitoringJob), (*job.Instance).Serving)
+	if len(copies) == 0 {
 		return job.Day{Monitored: true, Problem: "Prometheus isn't ready"}, nil
 	}
 	admit.From(ctx).Pause() // a slow Prometheus must not keep other reads waiting
@@ -85,7 +84,7 @@ func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job
 	defer cancel()
 	var day job.Day
 	err := m.queries.Do(ctx, teamName, 1, func() (err error) {
-		day, err = queryDay(ctx, own.Masters, instances[at], teamName, jobName)
+		day, err = queryCopies(ctx, own.Masters, copies, teamName, jobName)
 		return err
 	})
 	if err != nil { // only log the error: it can name an instance and a machine that the caller isn't allowed to see
@@ -93,6 +92,21 @@ func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job
 		return job.Day{Monitored: true, Problem: "Prometheus doesn't answer"}, nil
 	}
 	return day, nil
+}
+
+// queryCopies asks one Prometheus after another, because an instance counts as ready for a while after its machine has died.
+// The lowest index goes first, since it has been collecting metrics for the longest time.
+func queryCopies(ctx context.Context, masters *leader.Client, copies []*job.Instance, teamName, jobName string) (day job.Day, err error) {
+	slices.SortFunc(copies, func(a, b *job.Instance) int { return a.Index - b.Index })
+	for _, i := range copies {
+		attempt, cancel := context.WithTimeout(ctx, queryTime/time.Duration(len(copies)))
+		day, err = queryDay(attempt, masters, i, teamName, jobName)
+		cancel()
+		if err == nil {
+			break
+		}
+	}
+	return day, err
 }
 
 func queryDay(ctx context.Context, masters *leader.Client, i *job.Instance, teamName, jobName string) (job.Day, error) {

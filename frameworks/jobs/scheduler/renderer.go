@@ -11,6 +11,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/frontdoor"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/jobfile"
+	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
@@ -38,6 +39,8 @@ type renderer struct {
 	routes   *frontdoor.Table
 	// addresses holds the masters' addresses, or nil.
 	addresses []string
+	// exporters holds the addresses of the front doors' metrics. Only the monitoring team has them.
+	exporters []string
 	room      int
 }
 
@@ -79,6 +82,9 @@ func (s *session) render(ctx context.Context) error {
 	r := &renderer{doors: s.team.Doors, masters: &s.masters}
 	for {
 		began := time.Now()
+		if s.team.Name == team.Monitoring {
+			r.exporters = frontdoor.Exporters(s.team.Store.States())
+		}
 		results := r.pass(ctx, s.team.State(), began)
 		rest := max(templateRound, renderRest*time.Since(began))
 		if len(results) > 0 { // store the results now, because the next pass must see them
@@ -166,13 +172,13 @@ func (r *renderer) table() *frontdoor.Table {
 	return r.routes
 }
 
-// tag returns a hash of what a version's templates read: the endpoints and the masters' addresses, or a front door's routes.
+// tag returns a hash of what a version's templates read: the endpoints and other addresses, or a front door's routes.
 func (r *renderer) tag(v *job.Version, files []job.RenderedFile) string {
 	if v.Spec.Task.FrontDoor != nil {
 		return string(r.table().Tag)
 	}
 	hash := sha256.New()
-	fmt.Fprintln(hash, r.addresses)
+	fmt.Fprintln(hash, r.addresses, r.exporters)
 	for _, f := range files {
 		for _, name := range f.Jobs {
 			hash.Write(r.service(name, discovery.ViewOf(&v.Spec.Task)).tag)
@@ -221,7 +227,7 @@ func (r *renderer) evaluateFile(template job.File, view discovery.View) job.Rend
 	f := job.RenderedFile{Path: template.Path}
 	t, err := jobfile.ParseTemplate(f.Path, template.Content)
 	if err == nil {
-		f.Jobs, t.Masters = t.Jobs, r.masterAddresses
+		f.Jobs, t.Masters, t.FrontDoors = t.Jobs, r.masterAddresses, r.exporters
 		f.Content, err = t.Render(func(name string) []jobfile.Endpoint { return r.service(name, view).endpoints })
 	}
 	if err != nil {

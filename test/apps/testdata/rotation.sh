@@ -26,7 +26,7 @@ encrypted_with() { on 1 grep -rlaF $1 $dir/jobs/store $dir/jobs/uploads || [ $? 
 monitoring_works() {
 	as admin forward --until-input-ends --team mezzo-monitoring monitoring $1:9090 < <(sleep 1000) >/dev/null 2>&1 &
 	# Only a scrape of the last seconds counts.
-	eventually "curl -fsS -m 30 http://127.0.0.1:$1/api/v1/query --data-urlencode 'query=count(min_over_time(up[7s]) == 1) == 3' |
+	eventually "curl -fsS -m 30 http://127.0.0.1:$1/api/v1/query --data-urlencode 'query=count(min_over_time(up{daemon!=\"status\"}[7s]) == 1) == 3' |
 		jq -e '.data.result | length > 0'"
 }
 

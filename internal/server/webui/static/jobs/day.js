@@ -55,6 +55,27 @@ function Failures({ day, series }) {
   <//>`;
 }
 
+const milliseconds = value => `${number(Math.round(value * 1000))} ms`;
+
+// Traffic shows what the front doors have counted for one port of the job's routes.
+function Traffic({ day, series, port }) {
+  const [requests, errors, latency] = ['requests', 'errors', 'latency'].map(name => series[`${name}_${port}`] ?? []);
+  const total = totalOf(requests);
+  const weights = new Map(requests.map(p => [p.at, p.value]));
+  const mean = sum(latency.map(p => p.value * (weights.get(p.at) ?? 0))) / total;
+  return html`<div class="tiles day">
+    <${DayChart} title="Requests to port ${port}" day=${day} points=${requests}>
+      <strong>${count(total, 'request')}</strong> through the front door
+    <//>
+    <${DayChart} title="Errors on port ${port}" day=${day} points=${errors}>
+      <strong>${count(totalOf(errors), 'error')}</strong> with a status from 500 up
+    <//>
+    <${DayChart} title="Latency of port ${port}" day=${day} points=${latency}>
+      <strong>${total > 0 ? milliseconds(mean) : '–'}</strong> on average, ${milliseconds(peakOf(latency))} at the slowest time
+    <//>
+  </div>`;
+}
+
 // Day is for a job that isn't a dispatch. The dispatches of a job share its metrics.
 export function Day({ name }) {
   const { data: day } = usePoll(urlOf(pathOf('day', name)), 30_000);
@@ -64,10 +85,12 @@ export function Day({ name }) {
   }
   if (day.problem) return html`<p><small>The last day isn't available: ${day.problem}.</small></p>`;
   const shared = { day, series: day.series ?? {} };
+  const ports = Object.keys(shared.series).flatMap(name => name.match(/^requests_(.+)/)?.[1] ?? []);
   return html`<div class="tiles day">
     <${Use} title="CPUs" name="cpus" text=${number} ...${shared} />
     <${Use} title="Memory" name="mem" text=${bytes} ...${shared} />
     ${shared.series.gpus_requested && html`<${Use} title="GPUs" name="gpus" text=${number} ...${shared} />`}
     <${Failures} ...${shared} />
-  </div>`;
+  </div>
+  ${ports.map(port => html`<${Traffic} key=${port} port=${port} ...${shared} />`)}`;
 }
