@@ -16,7 +16,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team"
+	"github.com/mezzo-cluster/mezzo/internal/container/clusternet"
+	"github.com/mezzo-cluster/mezzo/sdk/document"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -59,9 +62,9 @@ func TestOneListOfProblems(t *testing.T) {
 		s.Plugins = ownPlugins(t)
 	})
 	s.succeed(s.Mezzo("team", "apply", "--yes", cluster.Write(t, t.TempDir(), "teams.hcl", twoTeams)))
-	s.list(filepath.Join(s.Dir, "tls", "here"), team.Address{Raft: "127.0.0.1:1", API: s.scheduler.Address})
 	s.submit(t, fmt.Sprintf(`{"secrets": {"db": %q}}`, secretInBase64))
-	s.succeed(s.MezzoAs(member, "job", "run", cluster.Write(t, t.TempDir(), "web.hcl", fmt.Sprintf(shopJob, "web", serve, ""))))
+	web := cluster.Write(t, t.TempDir(), "web.hcl", fmt.Sprintf(shopJob, "web", "touch ready; exec sleep 1000", ""))
+	s.succeed(s.MezzoAs(member, "job", "--scheduler", s.scheduler.Address, "run", web))
 	p := startBrowser(t).open(t, "https://"+s.Address+"/#/overview")
 	p.signIn(operator)
 	p.shows("Nothing needs your attention")
@@ -69,8 +72,9 @@ func TestOneListOfProblems(t *testing.T) {
 	s.run(fullVolume)
 	s.succeed(s.MezzoAs(member, "exec", "web", "--", "rm", "ready"))
 	p.shows(serviceDown, volumeFull)
-	s.breakPlugin("volume", "local")
-	s.agree(p, operator, monitor, serviceDown, volumeFull, pluginDown)
+	repair := breakVolumePlugin(s.Cluster)
+	s.reportForAdministrators("a port is blocked")
+	s.agree(p, operator, monitor, serviceDown, volumeFull, pluginDown, "network: a port is blocked")
 	p.hides("Nothing needs your attention")
 	p.inspect("one-problems")
 	if r := cluster.Ask(t, http.MethodGet, s.Address, "/ui/problems", "", nil, monitor.Header()...); strings.Contains(r.Body, "shop") {
@@ -89,7 +93,9 @@ func TestOneListOfProblems(t *testing.T) {
 		p.visit("/volumes", "shop_db Problem", "100% of")
 	})
 	p.run("a drained agent isn't idle", func(p *page) {
-		p.visit("/overview")
+		p.visit("/overview", pluginDown)
+		repair()
+		p.hides(pluginDown)
 		p.hides("Idle 0 ")
 		s.succeed(s.Mezzo("agent", "drain", "node-1", "--now"))
 		p.shows("Warning: on node-1: the agent is drain")
@@ -101,17 +107,36 @@ func TestOneListOfProblems(t *testing.T) {
 	})
 }
 
-func (s *listedScene) breakPlugin(kind, name string) {
+// reportForAdministrators stores a problem as the network's plugin does.
+func (s *listedScene) reportForAdministrators(problem string) {
+	report, err := json.Marshal(clusternet.Report{Problems: []string{problem}})
+	must(s.T, err)
+	key := document.Key{Owner: clusternet.Name, Name: clusternet.ReportName}
+	body, err := json.Marshal(replica.WriteRequest{Changes: []document.Change{{Key: key, Audience: document.Masters, Data: report}}})
+	must(s.T, err)
+	r := cluster.Ask(s.T, http.MethodPost, s.Address, replica.Path, "application/json", body, operator.Header()...)
+	if r.Status != http.StatusOK {
+		s.T.Fatal(r)
+	}
+}
+
+// breakVolumePlugin kills the agent's volume plugin, and keeps it from starting again until repair is called.
+func breakVolumePlugin(c *cluster.Cluster) (repair func()) {
 	var plugins []struct {
 		Kind string
 		PID  int
 	}
-	must(s.T, cluster.GetJSON(s.Address, "/agents/"+agentID(s.Cluster)+"/plugins", &plugins, operator.Header()...))
-	must(s.T, os.Remove(filepath.Join(s.Site.Plugins, kind+"-"+name)))
+	path, program := "/agents/"+agentID(c)+"/plugins", filepath.Join(c.Site.Plugins, "volume-local")
+	must(c.T, c.Get(path, &plugins))
+	must(c.T, os.Rename(program, program+".hidden"))
 	for _, p := range plugins {
-		if p.Kind == kind {
-			must(s.T, syscall.Kill(p.PID, syscall.SIGKILL))
+		if p.Kind == "volume" {
+			must(c.T, syscall.Kill(p.PID, syscall.SIGKILL))
 		}
+	}
+	return func() {
+		must(c.T, os.Rename(program+".hidden", program))
+		cluster.Ask(c.T, http.MethodPost, c.Address, path+"/reload?kind=volume&name=local", "", nil, operator.Header()...)
 	}
 }
 
@@ -146,7 +171,7 @@ func (s *listedScene) agree(p *page, person, scraper cluster.Login, want ...stri
 }
 
 // If the overview can't get the list, it says so.
-func TestOverviewWithoutProblemList(t *testing.T) {
+func TestUnknownHealth(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{NoAuthorizer: true, Master: `disabled_endpoints = ["/ui/problems"]`})
 	p := startBrowser(t).open(t, "http://"+c.Address)
@@ -172,7 +197,7 @@ func TestPagesShareAnswersOfAgents(t *testing.T) {
 	cluster.Write(t, c.Site.Policies, "mine.rego", `package mezzo.authz
 deny contains "no" if { input.subject.principal == "user0"; input.object.path == "/plugins" }`)
 	c.Start()
-	(&listedScene{Cluster: c}).breakPlugin("volume", "local")
+	breakVolumePlugin(c)
 	seesPlugin := func(n int) bool {
 		var found struct{ Problems []string }
 		must(t, cluster.GetJSON(c.Address, "/ui/problems", &found, cluster.Login{Principal: fmt.Sprint("user", n), Secret: "two"}.Header()...))
