@@ -110,7 +110,9 @@ func startDoor(t *testing.T, table *Table, door *job.FrontDoor) *proxy {
 }
 
 func (p *proxy) write(table *Table) {
-	changes := []string{"bind :8080", "bind " + p.http, "bind :8443", "bind " + p.https, "bind :8405", "bind " + p.metrics, " 10.0.0.", " 127.0.0."}
+	changes := []string{
+		"bind :8080", "bind " + p.http, "bind :8443", "bind " + p.https, "bind :8405", "bind " + p.metrics, " 10.0.0.", " 127.0.0.",
+	}
 	if p.door.TCPPorts != "" { // lower the limit on old HAProxy processes, so that the TCP test can exceed it
 		changes = append(changes, "bind :10000", "bind "+p.tcp, "most_old=50", "most_old=3")
 	}
