@@ -48,8 +48,11 @@ func TestLeaderChange(t *testing.T) {
 // signInUntil signs in as often as the page asks, because a busy machine can cause more elections than the test does.
 func (p *page) signInUntil(condition string) {
 	p.t.Helper()
-	p.until(`%s || (f => { if (!f || f.secret.value) return; f.principal.value = %q; f.secret.value = %q; f.requestSubmit(); })(document.forms[0])`,
-		condition, operator.Principal, operator.Secret)
+	p.until(`%s || (form => {
+		if (!form || form.secret.value) return;
+		[form.principal.value, form.secret.value] = [%q, %q];
+		form.requestSubmit();
+	})(document.querySelector('.signin form'))`, condition, operator.Principal, operator.Secret)
 }
 
 func outcome(r cluster.Result) error {

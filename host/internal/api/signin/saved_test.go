@@ -102,7 +102,8 @@ func TestSigningOutLastsBeyondARestart(t *testing.T) {
 	first := New(c)
 	early, late := signedIn(t, first, withToken()), signedIn(t, first, withToken())
 	second := New(c)
-	err := errors.Join(first.session(httptest.NewRecorder(), early, auth.Anonymous), second.session(httptest.NewRecorder(), late, auth.Anonymous))
+	w := httptest.NewRecorder()
+	err := errors.Join(first.session(w, early, auth.Anonymous), second.session(w, late, auth.Anonymous))
 	if err != nil || isAlice(first, early) || isAlice(second, late) || isAlice(New(c), early) || isAlice(New(c), late) {
 		t.Errorf("got %v, or a session goes on", err)
 	}

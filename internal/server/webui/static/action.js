@@ -33,7 +33,9 @@ export function Confirm({ label, question, run, close, children }) {
   };
   return html`<${Dialog} label=${question} onClose=${close} pinned=${busy}><form class="confirm" onSubmit=${confirm}>
     <h2>${question}</h2><div>${warnings ? 'Done, with these notes:' : children}</div>
-    <div role="alert">${error && html`<${Notice}>${error.message}<//>`}${warnings?.map(text => html`<${Notice} tone="warn">${text}<//>`)}</div>
+    <div role="alert">
+      ${error && html`<${Notice}>${error.message}<//>`}${warnings?.map(text => html`<${Notice} tone="warn">${text}<//>`)}
+    </div>
     <div class="actions">
       <button type="button" class="button" onClick=${close}>${warnings ? 'Close' : 'Cancel'}</button>
       ${!warnings && html`<button class="button danger" disabled=${busy}>${busy ? 'Working…' : label}</button>`}

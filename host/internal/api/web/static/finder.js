@@ -56,7 +56,8 @@ export function Finder({ pages, close }) {
     e.preventDefault();
   };
   return html`<${Dialog} label="Find" onClose=${close}><div class="finder" onKeyDown=${pressed}>
-    <input aria-label="Find" placeholder="Find a job, volume, task, framework, agent or page" maxlength="100" onInput=${e => set(e.target.value)} />
+    <input aria-label="Find" placeholder="Find a job, volume, task, framework, agent or page" maxlength="100"
+      onInput=${e => set(e.target.value)} />
     <div class="results" onClick=${close}>
       ${pages.filter(p => p.name.includes(q.toLowerCase())).map(p => html`
         <${Result} path=${[p.name]} url=${p.url} name=${p.title}><kbd>g</kbd> <kbd>${p.key}</kbd><//>`)}

@@ -39,8 +39,8 @@ export function restart(job, current) {
 
 export const stop = (job, current) => ({
   change: 'stop', label: 'Stop', question: `Stop ${job.name}?`, run: () => submit(current, { stop: [job.name] }),
-  children: html`This ends ${count(job.instances?.length ?? 0, 'instance')}, and no more are started. The job keeps its versions and volumes,
-    ${' '}so you can run it again.${othersRun(job)}`,
+  children: html`This ends ${count(job.instances?.length ?? 0, 'instance')}, and no more are started.
+    ${' '}The job keeps its versions and volumes, so you can run it again.${othersRun(job)}`,
 });
 
 export const promote = job => ({
@@ -50,7 +50,8 @@ export const promote = job => ({
 
 export const rollBack = (job, version) => ({
   change: 'rollback', label: 'Roll back', question: `Roll ${job.name} back to version ${version}?`,
-  children: `Its settings become version ${job.version + 1}. Secrets keep their current values, unless the two versions differ in nothing else.
+  children: `Its settings become version ${job.version + 1}.
+    Secrets keep their current values, unless the two versions differ in nothing else.
     ${isDeploying(job) ? 'This ends the deployment that is under way.' : ''}`,
   async run() {
     const { note } = await (await send(pathOf('rollback', job.name), { version, expect: job.version })).json();

@@ -55,11 +55,13 @@ const notesOf = m => m.notes.map(note => `${m.framework}: ${note}`);
 // LocalVolumes warns of the volumes on a machine, because the jobs that use them can't move.
 function LocalVolumes({ host }) {
   const { rows, state } = useAllTeams('/v1/volumes', true);
-  const here = rows.filter(v => v.host === host && v.jobs?.length > 0 && v.state !== 'retired').map(v => `${v.name} (${v.jobs.join(', ')})`);
-  return html`${here.length > 0 && html`<${Notice} tone="warn"><b>These local volumes stay on the machine:</b> ${brief(here.join(', '), 1000)}.
-      ${' '}Their instances stop until it returns. If it won't, first move each with <code>mezzo job volume move NAME --to MACHINE</code>.<//>`}
+  const here = rows.filter(v => v.host === host && v.jobs?.length > 0 && v.state !== 'retired')
+    .map(v => `${v.name} (${v.jobs.join(', ')})`);
+  return html`${here.length > 0 && html`<${Notice} tone="warn">
+      <b>These local volumes stay on the machine:</b> ${brief(here.join(', '), 1000)}. Their instances stop until it returns.
+      ${' '}If it won't, first move each with <code>mezzo job volume move NAME --to MACHINE</code>.<//>`}
     ${state === 'reading' && html`<p aria-busy="true">Looking for local volumes…</p>`}
-    ${state === 'incomplete' && html`<${Notice} tone="warn">Not all teams' volumes could be listed. Local volumes stay on the machine.<//>`}`;
+    ${state === 'incomplete' && html`<${Notice} tone="warn">Not all teams' volumes could be listed. Local ones can't move.<//>`}`;
 }
 
 // Form is the inside of the dialog. It gives start the function that drains, and aborts that when the dialog closes.
