@@ -5,20 +5,59 @@ package web
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"os"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
+const (
+	// raftMaster takes an address, a key's file and a file with credentials.
+	raftMaster = `raft_listen = %q
+raft_key_file = %q
+election_timeout = "3s"
+authentication "basic" { credentials_file = %q }`
+	onlyOperator = `{"credentials": [{"principal": "operator", "secret": "one"}]}`
+)
+
+func TestAnotherClusterKeyEndsSessions(t *testing.T) {
+	t.Parallel()
+	key, credentials := cluster.RaftKey(t, t.TempDir()), cluster.Write(t, t.TempDir(), "credentials", onlyOperator)
+	settings := fmt.Sprintf(raftMaster, cluster.FreeAddress(t), key, credentials)
+	c := cluster.New(t, cluster.Site{NoAuthorizer: true, Operator: operator, Master: settings})
+	t.Cleanup(c.Stop)
+	start := func() {
+		c.Master.Start()
+		cluster.Eventually(t, "the master answers", func() error { return c.Get("/version", nil) })
+	}
+	start()
+	signIn := cluster.Ask(t, http.MethodPost, c.Address, "/auth/session", "", nil, operator.Header()...)
+	cookie, _, _ := strings.Cut(signIn.Header.Get("Set-Cookie"), ";")
+	survivesRestart := func() bool {
+		c.Master.Kill()
+		start()
+		return strings.Contains(cluster.Ask(t, http.MethodGet, c.Address, "/auth/session", "", nil, "Cookie", cookie).Body, `"signed_in":true`)
+	}
+	if !survivesRestart() {
+		t.Fatal("the session hasn't survived a restart")
+	}
+	must(t, os.WriteFile(key, []byte(strings.Repeat("7c", 32)), 0o600))
+	if survivesRestart() {
+		t.Error("the session has outlived the cluster's key")
+	}
+}
+
 func TestLeaderChange(t *testing.T) {
 	t.Parallel()
 	key, masters := cluster.RaftKey(t, t.TempDir()), map[string]*cluster.Cluster{}
-	credentials := cluster.Write(t, t.TempDir(), "credentials", `{"credentials": [{"principal": "operator", "secret": "one"}]}`)
+	credentials := cluster.Write(t, t.TempDir(), "credentials", onlyOperator)
 	var first, last *cluster.Cluster
 	for range 3 {
 		raft := cluster.FreeAddress(t)
-		last = cluster.New(t, cluster.Site{NoAuthorizer: true, Operator: operator, Master: fmt.Sprintf(
-			"raft_listen = %q\nraft_key_file = %q\nauthentication \"basic\" { credentials_file = %q }", raft, key, credentials)})
+		settings := fmt.Sprintf(raftMaster, raft, key, credentials)
+		last = cluster.New(t, cluster.Site{NoAuthorizer: true, Operator: operator, Master: settings})
 		if masters[last.Address] = last; first == nil {
 			first = last
 			must(t, outcome(first.Mezzo("master", "init", first.Dir+"/master.hcl")))

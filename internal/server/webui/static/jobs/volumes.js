@@ -26,19 +26,22 @@ function Fullness({ used_bytes: used, size_bytes: limit, capacity_bytes: capacit
 
 const lastBackup = ({ backups }) => backups?.last ? html`<${Ago} at=${backups.last} />` : backups?.job ? 'Never' : '–';
 
+// noteOf returns what a narrow screen has no columns for.
+const noteOf = v => v.backups?.last || v.backups?.job ? html`Last backup: ${lastBackup(v)}${v.problem && ` · ${v.problem}`}` : v.problem;
+
 const columns = [
   { title: 'Volume', cell: v => html`<span title=${v.name}>${v.name}</span>` },
   { title: 'State', cell: v => html`<${State} of=${stateOf(v)} />` },
   { title: 'Jobs', from: 'medium', cell: v => chips(v.jobs?.map(name => jobLink({ name }))) || '–' },
   { title: 'Machine', from: 'medium', cell: v => v.host },
   { title: 'Used', cell: v => html`<${Fullness} ...${v} />` },
-  { title: 'Last backup', cell: lastBackup },
+  { title: 'Last backup', from: 'medium', cell: lastBackup },
   { title: 'Message', kind: 'message', from: 'wide', cell: v => note(v.problem) },
 ];
 
 export function Volumes({ params }) {
   const { data, error } = useData('/v1/volumes');
-  const rows = data?.filter(v => matches(v.name, v.host, stateOf(v), ...v.jobs ?? [])).map((v, n) => ({ ...v, key: n, note: v.problem }));
+  const rows = data?.filter(v => matches(v.name, v.host, stateOf(v), ...v.jobs ?? [])).map((v, n) => ({ ...v, key: n, note: noteOf(v) }));
   const empty = params.q ? 'No volumes match.' : html`No local volumes yet. A job gets one from a <code>volume</code> block with a name.`;
   return html`<${Head} title="Volumes" about="The data that the team's jobs keep on the machines' disks." /><${Card}>
     <div class="tools"><${Search} label="Search volumes" /></div>
