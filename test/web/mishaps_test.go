@@ -112,7 +112,7 @@ func (s *listedScene) drainWithAVolume(p *page) {
 	p.click("Close")
 }
 
-func TestUnreachableAgentKeepsItsName(t *testing.T) {
+func TestUnreachable(t *testing.T) {
 	t.Parallel()
 	c := cluster.Start(t, cluster.Site{
 		NoAuthorizer: true, NoIsolator: true, Agent: `hostname = "node-1"`, Master: "agent_ping_timeout = \"1s\"\nmax_agent_ping_timeouts = 2",
