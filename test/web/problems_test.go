@@ -90,12 +90,14 @@ func TestOneListOfProblems(t *testing.T) {
 		p.click("Sign out")
 		p.signIn(member)
 		s.agree(p, member, member, serviceDown, volumeFull, pluginDown)
-		p.visit("/volumes", "shop_db Problem", "100% of")
 	})
-	p.run("a drained agent isn't idle", func(p *page) {
-		p.visit("/overview", pluginDown)
+	p.run("the plugin is back", func(p *page) {
 		repair()
 		p.hides(pluginDown)
+		p.visit("/volumes", "shop_db Problem", "100% of") // only the plugin can measure it
+	})
+	p.run("a drained agent isn't idle", func(p *page) {
+		p.visit("/overview", volumeFull)
 		p.hides("Idle 0 ")
 		s.succeed(s.Mezzo("agent", "drain", "node-1", "--now"))
 		p.shows("Warning: on node-1: the agent is drain")
