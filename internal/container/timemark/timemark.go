@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"io"
 	"math"
+	"strings"
 	"time"
 )
 
@@ -29,6 +30,9 @@ type Mark struct {
 
 // FileOf returns the name of the file that has an output file's marks.
 func FileOf(name string) string { return "." + name + ".times" }
+
+// IsFile reports whether a name is that of the marks of stdout, stderr or one of their rotated files.
+func IsFile(name string) bool { return strings.HasPrefix(name, ".std") && strings.HasSuffix(name, ".times") }
 
 // Encode returns the mark as it's stored.
 func (m Mark) Encode() (b [Size]byte) {

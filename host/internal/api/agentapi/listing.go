@@ -17,6 +17,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/host/internal/api/fileapi"
 	"github.com/mezzo-cluster/mezzo/host/internal/auth"
 	"github.com/mezzo-cluster/mezzo/internal/container/history"
+	"github.com/mezzo-cluster/mezzo/internal/container/timemark"
 	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
@@ -85,7 +86,7 @@ func (l *listing) each(yield func(entry) bool) {
 		for _, item := range page {
 			info, err := item.Info()
 			name := path.Join(l.path, item.Name())
-			if err != nil || history.IsFile(name) { // after an error, the file was just deleted
+			if err != nil || history.IsFile(name) || timemark.IsFile(item.Name()) { // after an error, the file was just deleted
 				continue
 			}
 			if !yield(entry{path: name, info: info, file: l.owners.describe(info)}) {
