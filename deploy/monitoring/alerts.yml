@@ -197,6 +197,12 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} expires soon, or has expired. Run mezzo doctor on that machine."
       # The haproxy_ series are from the front doors. Only `mezzo install monitoring` collects them.
+      - alert: MezzoFrontDoorUnwatched
+        expr: count(up{job="front-doors"} == 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} front doors give no metrics, so their errors raise no alert. Prometheus's page Targets says why. After an upgrade, run mezzo install ingress."
       - alert: MezzoRouteErrors
         expr: >-
           (sum by (backend, port) (increase(haproxy_backend_http_responses_total{code="5xx"}[5m])) >= 5)

@@ -176,3 +176,12 @@ tests:
           - exp_labels: {job: mezzo, topic: volumes, severity: warning}
             exp_annotations: {summary: "db is 100% full. Run mezzo status."}
       - {eval_time: 8m, alertname: MezzoProblem}
+  # One of two front doors gives no metrics.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="front-doors", instance="a"}', values: '1x20'}
+      - {series: 'up{job="front-doors", instance="b"}', values: '0x20'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples: [{labels: '{alertname="MezzoFrontDoorUnwatched"}', value: 1}]

@@ -114,9 +114,12 @@ locals {
       scrape_configs:
         - job_name: front-doors
           params: {scope: [backend]}
+          body_size_limit: 100MB
+          sample_limit: 50000
           static_configs: [{targets: [%%{ for door in front_doors() }"$${door}", %%{ endfor }]}]
           metric_relabel_configs:
             - {source_labels: [__name__], regex: "haproxy_backend_(http_responses_total|response_time_average_seconds)", action: keep}
+            - {source_labels: [code], regex: 1xx|other, action: drop}
             - {source_labels: [proxy], regex: &route '(.+)\.([^.]+)\.[0-9]+(-grpc)?', action: keep}
             - {source_labels: [proxy], regex: *route, target_label: backend, replacement: $1}
             - {source_labels: [proxy], regex: *route, target_label: port, replacement: $2}
@@ -218,7 +221,7 @@ job "monitoring" {
       "--config.file=/run/mezzo/alertmanager.yml",
       "--web.listen-address=:9093",
       "--storage.path=/alertmanager/silences",
-      "--cluster.peer=tasks.monitoring.mezzo-monitoring.mezzo:9094",
+      "--cluster.peer=tasks.monitoring:9094",
       "--cluster.allow-insecure-public-advertise-address-discovery",
     ]
 

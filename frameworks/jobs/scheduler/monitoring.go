@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/placement"
@@ -94,19 +93,24 @@ func (m *Monitoring) LastDay(ctx context.Context, teamName, jobName string) (job
 	return day, nil
 }
 
-// queryCopies asks one Prometheus after another, because an instance counts as ready for a while after its machine has died.
-// The lowest index goes first, since it has been collecting metrics for the longest time.
-func queryCopies(ctx context.Context, masters *leader.Client, copies []*job.Instance, teamName, jobName string) (day job.Day, err error) {
-	slices.SortFunc(copies, func(a, b *job.Instance) int { return a.Index - b.Index })
+// queryCopies asks each Prometheus, and returns the answer that covers the most time. A copy lacks the times when it didn't run,
+// and it counts as ready for a while after its machine has died.
+func queryCopies(ctx context.Context, masters *leader.Client, copies []*job.Instance, teamName, jobName string) (job.Day, error) {
+	var best job.Day
+	var failures error
 	for _, i := range copies {
 		attempt, cancel := context.WithTimeout(ctx, queryTime/time.Duration(len(copies)))
-		day, err = queryDay(attempt, masters, i, teamName, jobName)
+		day, err := queryDay(attempt, masters, i, teamName, jobName)
 		cancel()
-		if err == nil {
-			break
+		failures = errors.Join(failures, err)
+		if !best.Monitored || len(day.Series["failures"]) > len(best.Series["failures"]) { // each job has this series
+			best = day
 		}
 	}
-	return day, err
+	if !best.Monitored {
+		return best, failures
+	}
+	return best, nil
 }
 
 func queryDay(ctx context.Context, masters *leader.Client, i *job.Instance, teamName, jobName string) (job.Day, error) {
