@@ -20,8 +20,8 @@ import (
 	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
 )
 
-const logsHelp = `Prints the output of a job or a task, or another file in its sandbox. On a terminal it prints both streams, and elsewhere only standard
-output. The agent keeps the sandbox for a while after the task has ended.
+const logsHelp = `Prints the output of a job or a task, or another file in its sandbox. On a terminal it prints both streams, and
+elsewhere only standard output. The agent keeps the sandbox for a while after the task has ended.
 
 TASK is a job, a task's name, an ID, or the beginning of an ID. If several tasks have the name, as those of a job do, it means the newest
 running one, or else the newest that has ended. With --all, or for a group of jobs such as shop/, it prints all instances, and each line

@@ -31,6 +31,8 @@ func (s *Spec) AtOnce() int {
 func (r *Restart) FailureLimit() int { return *cmp.Or(r.MaxFailed, new(defaultFailed)) }
 
 func (s *Spec) normalizeCount(p *problems) {
+	p.require(!s.FitMachines || s.Type == Service && s.Autoscale == nil && len(s.Task.Peers) == 0 && s.Task.HasVolume(Volume.Local),
+		"fit_machines is for a service with a local volume, and without autoscale and peers")
 	if s.Type != Batch || s.Gang {
 		p.between("count", *s.Count, 0, MaxCount)
 		p.require(s.MaxParallel == 0 && s.Restart.MaxFailed == nil, "max_parallel and restart.max_failed are only for batch jobs that aren't gangs")

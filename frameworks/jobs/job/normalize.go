@@ -100,8 +100,6 @@ func (s *Spec) normalize(p *problems) {
 	s.normalizeCount(p)
 	p.require(s.Type != System || *s.Count == 1, "a system job has one instance on each agent; remove count")
 	p.require(s.Type == Service || !s.Rebalance, "only services can rebalance")
-	p.require(!s.FitMachines || s.Type == Service && s.Autoscale == nil && len(s.Task.Peers) == 0 && s.Task.HasVolume(Volume.Local),
-		"fit_machines is for a service with a local volume, and without autoscale and peers")
 	s.checkOneOff(p)
 	t := &s.Task
 	if max(len(s.After), len(s.AfterStart), len(s.Constraints), len(s.Affinities), len(s.Spread), len(t.Fetch), len(t.Volumes), len(t.Secrets), len(t.Files)+len(t.FileBlocks), len(t.Networks)) > maxBlocks ||

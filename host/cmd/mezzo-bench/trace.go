@@ -91,7 +91,8 @@ func (p *replay) startMachines(ctx context.Context) error {
 	parts := []*mesos.Attribute{{Name: new(gpupart.Attribute), Type: mesos.Value_TEXT.Enum(), Text: &mesos.Value_Text{Value: new("true")}}}
 	for n, m := range p.machines {
 		info := &mesos.AgentInfo{Hostname: new(fmt.Sprint("machine-", n)), Attributes: parts, Resources: []*mesos.Resource{
-			framework.Scalar("cpus", float64(m.milliCPUs)/1000), framework.Scalar("mem", float64(m.memMiB)), framework.Scalar("gpus", float64(m.milliGPUs/wholeGPU)),
+			framework.Scalar("cpus", float64(m.milliCPUs)/1000), framework.Scalar("mem", float64(m.memMiB)),
+			framework.Scalar("gpus", float64(m.milliGPUs/wholeGPU)),
 		}}
 		byHost[info.GetHostname()] = &traceMachine{free: m, shared: map[string]int{}}
 		if err := p.crowd.Add(ctx, crowd.Registration(n, info), p.listeners, crowd.Direct("tcp", p.listeners[0])); err != nil {
