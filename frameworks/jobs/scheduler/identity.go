@@ -37,6 +37,9 @@ func (t *Team) withPeople(l placement.Launch, labels *mesos.Labels) *mesos.Label
 
 // releaseOf returns the number of the latest release that has a launch's version, or "".
 func (t *Team) releaseOf(l placement.Launch) string {
+	if l.Version.Number == 0 { // it isn't stored
+		return ""
+	}
 	s := t.State()
 	for _, r := range slices.Backward(s.Releases[s.Releases.Owner(l.Instance.Job)]) {
 		if v := r.VersionOf(s.Job(l.Instance.Job)); v != nil && v.Revision == l.Version.Revision {

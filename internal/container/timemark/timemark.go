@@ -32,7 +32,9 @@ type Mark struct {
 func FileOf(name string) string { return "." + name + ".times" }
 
 // IsFile reports whether a name is that of the marks of stdout, stderr or one of their rotated files.
-func IsFile(name string) bool { return strings.HasPrefix(name, ".std") && strings.HasSuffix(name, ".times") }
+func IsFile(name string) bool {
+	return strings.HasPrefix(name, ".std") && strings.HasSuffix(name, ".times")
+}
 
 // Encode returns the mark as it's stored.
 func (m Mark) Encode() (b [Size]byte) {

@@ -28,7 +28,9 @@ func (p *position) timesOf(output *os.File, size int64) (times []logger.Time) {
 		return nil
 	}
 	defer func() { _ = marks.Close() }() // nothing was written
-	from := func(n int) io.Reader { return io.NewSectionReader(marks, int64(n)*timemark.Size, maxTimes*timemark.Size) }
+	from := func(n int) io.Reader {
+		return io.NewSectionReader(marks, int64(n)*timemark.Size, maxTimes*timemark.Size)
+	}
 	start := p.At - size
 	later := sort.Search(math.MaxInt32, func(n int) bool { return timemark.Read(from(n)).Offset > start })
 	c := timemark.NewCursor(bufio.NewReader(from(max(later-1, 0))))

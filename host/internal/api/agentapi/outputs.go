@@ -119,7 +119,7 @@ func (o *outputs) add(ctx context.Context, box sandbox, task, directory string) 
 		}
 		o.sources = append(o.sources, source)
 		_ = o.search.Hold(int64(waitingSource + len(path))) // a refusal fails the next turn
-		if oldest == fmt.Sprint(path, ".", o.maxFiles) { // rotation may have deleted an older one
+		if oldest == fmt.Sprint(path, ".", o.maxFiles) {    // rotation may have deleted an older one
 			o.keptSince(source.Start)
 		}
 		if !slices.Contains(o.summary.Principals, x.Principal) {
