@@ -50,6 +50,7 @@ var samples = []sample{
 	{"GET /v1/teams", ""},
 	{"GET /v1/usage", ""},
 	{"GET /v1/queue", ""},
+	{"GET /v1/problems", ""},
 	{"GET /v1/jobs", ""},
 	{"GET /v1/jobs/private/job", ""},
 	{"GET /v1/history/private/job", ""},
