@@ -405,7 +405,8 @@ func TestDescriptors(t *testing.T) {
 	wanted := "0\n1\n2\n3\n" // the last is of ls
 	init := strings.Join([]string{"/dev/null", "pipe", "pipe", ""}, "\n")
 	rest, ok := strings.CutPrefix(stdout, wanted)
-	rest, ok2 := strings.CutPrefix(rest, init+"socket:") // the start socket; the status file, the port, the control socket, and eight for the output
+	// Next come the start socket, the status file, the port, the control socket, and eight that copy the output and record its times.
+	rest, ok2 := strings.CutPrefix(rest, init+"socket:")
 	if !ok || !ok2 || strings.Count(rest, "\n") != 5 || !strings.HasSuffix(rest, "\n15\n") || strings.Count(rest, "\nsocket:") != 2 {
 		t.Errorf("stdout %q, stderr %q", stdout, stderr)
 	}
