@@ -55,7 +55,7 @@ refused 'not found' as other-dev logs "$oldest" -t
 refused "isn't a member" as other-dev logs shop/web --team shop -t
 
 # The output outlives its job, and the other team still gets only its own.
-eventually 'as shop-dev job stop --purge --yes shop/'
+eventually 'as shop-dev job stop --purge shop/'
 eventually 'refused "no job|not found" as shop-dev job status shop/web'
 prints 'Traceback of 1.\n' unlabeled logs shop/web --grep 'of 1\.'
 lacks 'of [0-9]' as other-dev logs shop/web --grep Traceback
