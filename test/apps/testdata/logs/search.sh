@@ -62,4 +62,5 @@ lacks 'of [0-9]' as other-dev logs shop/web --grep Traceback
 
 power_off 2
 refused 'output from m2 may be missing' logs shop/ --grep Traceback
+power_on 2 # so that it can leave the cluster
 echo searched

@@ -58,7 +58,7 @@ export function Logs({ name, params }) {
       <label>Since <input class="field" type="datetime-local" name="since" defaultValue=${since ?? ''} /></label>
       <label>Until <input class="field" type="datetime-local" name="until" defaultValue=${until ?? ''} /></label>
       <button class="button primary">Search</button>
-      ${instance && html`<small>Only ${instance}. <a class="link" href=${logsOf(name)}>All instances</a></small>`}
+      ${instance && html`<a class="button" href=${logsOf(name)}>All instances</a><small>Only ${instance}</small>`}
     </form>
     ${result ? html`<${Lines} result=${result} params=${params} />`
       : error?.status === 400 ? html`<${Notice}>${error.message}<//>` : html`<${Waiting} error=${error} />`}
