@@ -9,7 +9,7 @@ cat >job.hcl <<END
 job "loud" {
   type = "system"
   task {
-    mem     = 64
+    mem     = $((megabytes + 128)) # the machines' disks are in memory
     command = <<-SCRIPT
       awk 'BEGIN { srand(1); for (n = 0; n < 10000; n++) printf "10.1.%d.%d GET /items/%d?page=%d status=200 bytes=%06d agent=Mozilla/5.0 trace=%016d\\n", rand()*256, rand()*256, rand()*1e6, rand()*50, rand()*1e6, rand()*1e9 }' >lines
       for n in \$(seq \$(($megabytes * 500000 / \$(wc -c <lines)))); do cat lines; cat lines >&2; done
