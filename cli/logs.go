@@ -183,7 +183,8 @@ func (l *logs) readers(sandbox *client.Sandbox, label string, lines int) (all []
 }
 
 func (l *logs) print(ctx context.Context, sandbox *client.Sandbox, label string) error {
-	if l.found = true; l.both {
+	l.found = true
+	if l.both {
 		all := answers{{"the agent", sandbox.Search(ctx, l.params)}}
 		defer all.close()
 		if len(all.principals()) > 0 { // otherwise, reading the files finds the reason

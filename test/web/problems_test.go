@@ -181,7 +181,7 @@ func TestUnknownHealth(t *testing.T) {
 	p.hides("Nothing needs your attention")
 }
 
-// People share the answers of agents, but only if they may see them. What a check asks for in vain isn't audited.
+// People share the answers of agents, but only if they may see them. A check's refused requests aren't audited.
 func TestPagesShareAnswersOfAgents(t *testing.T) {
 	t.Parallel()
 	const people = 20

@@ -19,7 +19,7 @@ func (t *Team) withClaims(l placement.Launch, info *mesos.TaskInfo) *mesos.TaskI
 	return info
 }
 
-// withPeople removes the labels that only the scheduler may set. It then labels the job, its version, and the people that this names.
+// withPeople removes the labels that only the scheduler may set. It then adds those for the job, its version and its people.
 // Executors get these labels too, because policies check an executor's labels when someone enters one of its tasks. labels may be nil.
 func (t *Team) withPeople(l placement.Launch, labels *mesos.Labels) *mesos.Labels {
 	people := map[string]string{

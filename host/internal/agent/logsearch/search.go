@@ -31,7 +31,7 @@ func (s *Search) TakeTurn() error {
 	return s.Err
 }
 
-// Source returns the selected lines of a stream, and the path of its oldest file. That is "" if there is none.
+// Source returns the selected lines of a stream, and the path of its oldest file. The path is "" if the stream has no file.
 func (s *Search) Source(path string, origin logblock.Origin) (source logblock.Source, oldest string) {
 	source.Blocks = s.blocks(path, origin)
 	if s.last >= 0 {
