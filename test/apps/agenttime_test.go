@@ -12,8 +12,8 @@ import (
 
 var (
 	sleepers = flag.Int("tasks", 2, "how many sleeping tasks BenchmarkMemory runs")
-	launches = flag.Int("launches", 5, "how many short tasks BenchmarkMemory runs")
-	imageMiB = flag.Int("image-mib", 1, "the size of the image that BenchmarkUpdate updates to")
+	launches = flag.Int("launches", 5, "how many short tasks BenchmarkMemory, BenchmarkLaunch and BenchmarkNomad run")
+	imageMiB = flag.Int("image-mib", 1, "the size of the large image in BenchmarkUpdate and BenchmarkColdStart")
 )
 
 // BenchmarkMemory reports the memory of the daemons, and what tasks add to it.

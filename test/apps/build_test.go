@@ -212,11 +212,8 @@ echo "worker has $(has worker 'busybox cat /code'), other has $(has other 'busyb
 
 // otherBuilders builds a job file with Podman and with Docker, and pushes the result under a name.
 const otherBuilders = `
-printf '%s\n' 'version = 2' 'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]' >containerd.toml
-echo '{"containerd": "/run/containerd/containerd.sock", "deprecated-key-path": "/run/key.json"}' >daemon.json
-laptop containerd --config containerd.toml >log-containerd 2>&1 &
-laptop dockerd --config-file /mnt/tmp/daemon.json >log-docker 2>&1 & dockerd=$!
-eventually 'laptop docker load --quiet --input shared/box.tar'
+start_docker
+laptop docker load --quiet --input shared/box.tar
 printf 'FROM box\nARG TEXT\nENV TEXT=$TEXT\nCOPY code /\n' >shop/app/Dockerfile
 batch() { printf 'job "%s" {\ntype = "batch"\ntask {\ncommand = "echo $TEXT $(busybox cat /code)"\n%b\n}\n}\n' "$@"; }
 for builder in podman docker; do
@@ -231,16 +228,17 @@ for builder in podman docker; do
 	m job run shop/job.hcl
 	echo "$builder: $(m logs inline-$builder)"
 done
-on 9 sh -c 'kill $(cat /run/docker.pid)'; wait $dockerd
+stop_docker
 m image remove images.mezzo/shop/tools/podman:v1
 echo "images:" $(m image list | awk '/^images.mezzo/ { print $1 }')
 `
 
 // TestBuilds builds images with the real Buildah, Podman and Docker.
 func TestBuilds(t *testing.T) {
-	cache, shared := buildersFolder(t), t.TempDir()
+	buildersFolder(t)
+	shared := t.TempDir()
 	const copyBase = "\ncp shared/box:latest.tar shared/box.tar" // Buildah can't read a path with a colon
-	t.Log(lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+copyBase+builderPrelude+builtProject+badBuilds+goodBuilds+otherBuilders,
+	t.Log(lan.RunMachines(t, shared, dockerPrelude(t)+copyBase+builderPrelude+builtProject+badBuilds+goodBuilds+otherBuilders,
 		`^after bad input and a plan: 0 jobs, 0 bytes$`, `^note: agents pull the image of shop/other; to build it instead, pass --build$`,
 		`^builds: 1; resumed: sent the image shop/web: [0-3](\.\d)? MiB$`, `^web has red one, other has .*No such file`,
 		`^unchanged: versions 1 1 1, 0 sent$`, `^changed: versions 2 2 2, sent the image shop/web: \d KiB$`, `^worker has two, other has two$`,

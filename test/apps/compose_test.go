@@ -56,15 +56,18 @@ story() {
 }
 `
 
+// dockerPrelude defines the functions that run Docker, and sets cache to the folder in which scripts/deps unpacks programs.
+func dockerPrelude(t testing.TB) string {
+	t.Helper()
+	cache, err := os.UserCacheDir()
+	check(t, err)
+	return fmt.Sprintf("cache=%q", filepath.Join(cache, "mezzo-test")) + lan.Source(t, "testdata/docker.sh")
+}
+
 // composeOnDocker runs composeStory on a machine with its own Docker daemon.
 const composeOnDocker = `
 power_on 9
-tools() { on 9 env PATH=$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$cache/compose/bin:$PATH DOCKER_HOST=unix:///run/docker.sock "$@"; }
-printf '%s\n' 'version = 2' 'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]' >containerd.toml
-echo '{"containerd": "/run/containerd/containerd.sock", "deprecated-key-path": "/run/key.json"}' >daemon.json
-tools containerd --config containerd.toml >log-containerd 2>&1 &
-tools dockerd --config-file /mnt/tmp/daemon.json >log-docker 2>&1 & dockerd=$!
-eventually 'tools docker version'
+start_docker
 for image in nginx guestbook postgres redis; do tools docker load --quiet --input shared/$image:latest.tar; done
 up() {
 	tools docker-compose --project-directory $1 up --detach --quiet-pull
@@ -82,7 +85,7 @@ crash_service() {
 down() { tools docker-compose --project-directory $1 down --timeout 1; }
 address() { echo 10.7.0.9:8080; }
 story docker
-on 9 sh -c 'kill $(cat /run/docker.pid)'; wait $dockerd
+stop_docker
 power_off 9
 rm -rf disk9
 `
@@ -128,7 +131,7 @@ func TestComposeAnswersAsOnDocker(t *testing.T) {
 	shared := t.TempDir()
 	check(t, os.CopyFS(filepath.Join(shared, "project"), os.DirFS("testdata/compose")))
 	saveComposeImages(t, shared, filepath.Join(cache, "workloads"))
-	lan.RunMachines(t, shared, fmt.Sprintf("cache=%q", cache)+composeStory+composeOnDocker+composeOnMezzo,
+	lan.RunMachines(t, shared, dockerPrelude(t)+composeStory+composeOnDocker+composeOnMezzo,
 		`^mezzo: Hello, guest cy, says user 1000\nmezzo: visits: ann app bob cy dan db proxy redis_cache\nmezzo: migrations: 2$`,
 		`^mezzo: cached: 1, warm-ups: 1\nmezzo: notes: first ann bob app db redis_cache proxy dan cy\nmezzo: last guest: dan$`,
 		`^mezzo: Open on Sundays\nmezzo: A page for ann\nmezzo: The new guest book$`,

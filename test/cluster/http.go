@@ -115,7 +115,7 @@ func (l Login) Header() []string {
 var ports atomic.Int32
 
 // FreeAddress returns a loopback address with a port that no other test uses, even in another suite, until this one ends.
-func FreeAddress(t *testing.T) string {
+func FreeAddress(t testing.TB) string {
 	t.Helper()
 	const first, count = 18000, 12000
 	ports.CompareAndSwap(0, rand.Int32N(count)) // suites that run at the same time have the same process ID

@@ -20,7 +20,7 @@ func (r Result) String() string {
 }
 
 // Write writes a file into a folder and returns its path.
-func Write(t *testing.T, dir, name, content string) string {
+func Write(t testing.TB, dir, name, content string) string {
 	t.Helper()
 	path := filepath.Join(dir, name)
 	if err := os.WriteFile(path, []byte(content), 0o644); err != nil {

@@ -25,7 +25,7 @@ type Registry struct {
 }
 
 // StartRegistry starts an empty registry. Pass extra settings in env, such as REGISTRY_AUTH=htpasswd.
-func StartRegistry(t *testing.T, env ...string) *Registry {
+func StartRegistry(t testing.TB, env ...string) *Registry {
 	t.Helper()
 	r := &Registry{Address: FreeAddress(t), Dir: t.TempDir()}
 	config := Write(t, t.TempDir(), "registry.yml", fmt.Sprintf("version: 0.1\nstorage: {filesystem: {rootdirectory: %q}}\nhttp: {addr: %q}\n", r.Dir, r.Address))

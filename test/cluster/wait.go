@@ -11,13 +11,13 @@ import (
 const Timeout = 40 * time.Second
 
 // Eventually retries a check until it returns nil. After Timeout it fails the test with the last error.
-func Eventually(t *testing.T, what string, check func() error) {
+func Eventually(t testing.TB, what string, check func() error) {
 	t.Helper()
 	Within(t, Timeout, what, check)
 }
 
 // Within is like Eventually, but with another time limit.
-func Within(t *testing.T, limit time.Duration, what string, check func() error) {
+func Within(t testing.TB, limit time.Duration, what string, check func() error) {
 	t.Helper()
 	for end := time.Now().Add(limit); ; time.Sleep(20 * time.Millisecond) {
 		err := check()

@@ -13,26 +13,19 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
 
-// runBatch submits a batch job and polls its status until the callback returns true. It returns the elapsed seconds.
-func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec, every time.Duration, reached func(*api.Status) bool) (float64, error) {
+// runBatch runs a batch job, and returns how many seconds it takes to succeed.
+func (s jobScheduler) runBatch(ctx context.Context, spec job.Spec) (float64, error) {
 	began := time.Now()
-	spec.Name, spec.Type = cmp.Or(spec.Name, "bench"), job.Batch
+	spec.Name, spec.Type = "bench", job.Batch
 	err := s.Post(ctx, "/v1/jobs", job.Submission{Jobs: []job.Spec{spec}}, new(any))
-	for status := new(api.Status); err == nil && !reached(status); {
+	for status := new(api.Status); err == nil && status.LastRun().Phase != job.Succeeded; {
 		status = new(api.Status)
-		err = cmp.Or(backoff.Sleep(ctx, every), s.Get(ctx, "/v1/jobs/"+spec.Name+"?brief", status))
+		err = cmp.Or(backoff.Sleep(ctx, 50*time.Millisecond), s.Get(ctx, "/v1/jobs/"+spec.Name+"?brief", status))
 		if f := status.LastFailure; f != nil {
 			err = fmt.Errorf("instance %d has failed: %s", f.Index, f.Message)
 		}
 	}
 	return time.Since(began).Seconds(), err
-}
-
-// runTrue runs a new batch job with the given number of /bin/true tasks, and returns how many seconds it takes for all to succeed.
-func (s jobScheduler) runTrue(ctx context.Context, spec job.Spec, count int) (float64, error) {
-	spec.Name, spec.Count = fmt.Sprint("true-", time.Now().UnixMilli()), &count
-	spec.Task.Args, spec.Task.CPUs, spec.Task.Mem = []string{"/bin/true"}, taskCPUs, taskMem
-	return s.runBatch(ctx, spec, batchPoll, func(s *api.Status) bool { return s.LastRun().Succeeded == count })
 }
 
 func newArray(r *report, bin *string) *cobra.Command {
@@ -45,7 +38,7 @@ func newArray(r *report, bin *string) *cobra.Command {
 		figures, err := b.all[0].withJobs(ctx, b.secret, func(s jobScheduler) ([]figure, error) {
 			progress("running an array of %d", count)
 			spec, cpu := job.Spec{Count: &count, MaxParallel: parallel, Task: job.Task{Command: "/bin/true", CPUs: taskCPUs, Mem: taskMem}}, b.countCPU()
-			took, err := s.runBatch(ctx, spec, 50*time.Millisecond, func(s *api.Status) bool { return s.LastRun().Phase == job.Succeeded })
+			took, err := s.runBatch(ctx, spec)
 			master, agents := cpu()
 			own, cpuErr := cpuTime(s.process.Process.Pid)
 			rate = float64(count) / took

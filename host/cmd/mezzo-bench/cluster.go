@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 )
@@ -62,17 +61,13 @@ func (c *cluster) stop() error {
 	return os.RemoveAll(c.dir)
 }
 
-// logTail is the end of the logs in a folder, for an error.
+// logTail is the end of the master's log in a folder, for an error.
 func logTail(dir string) string {
-	var out strings.Builder
-	for _, role := range []string{"master", "agent", "jobs"} {
-		data, err := os.ReadFile(filepath.Join(dir, role+".log"))
-		if err != nil {
-			continue
-		}
-		fmt.Fprintf(&out, "\n%s.log:\n%s", role, data[max(0, len(data)-2000):])
+	data, err := os.ReadFile(filepath.Join(dir, "master.log"))
+	if err != nil {
+		return ""
 	}
-	return out.String()
+	return fmt.Sprintf("\nmaster.log:\n%s", data[max(0, len(data)-2000):])
 }
 
 func freePorts(n int) ([]string, error) {
@@ -88,14 +83,9 @@ func freePorts(n int) ([]string, error) {
 	return out, nil
 }
 
-// get reads a path of one of the listeners.
+// get reads a path of one of the listeners. Any status but 200 is an error.
 func get(ctx context.Context, address, path string) ([]byte, error) {
-	return call(ctx, http.MethodGet, address, path, nil)
-}
-
-// call sends a request, and returns the response's body. Any status but 200 is an error.
-func call(ctx context.Context, method, address, path string, content io.Reader) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+address+path, content)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -106,7 +96,7 @@ func call(ctx context.Context, method, address, path string, content io.Reader) 
 	defer resp.Body.Close()
 	body, err := io.ReadAll(resp.Body)
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%s %s: %s: %.200s", method, path, resp.Status, body)
+		err = fmt.Errorf("GET %s: %s: %.200s", path, resp.Status, body)
 	}
 	return body, err
 }

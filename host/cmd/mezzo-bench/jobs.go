@@ -22,7 +22,7 @@ import (
 type jobScheduler struct {
 	*api.Client
 
-	process *exec.Cmd // nil in a default cluster
+	process *exec.Cmd
 }
 
 // withJobs runs a job scheduler while something is measured. With a secret, it signs in as the team.
@@ -55,6 +55,16 @@ func (c *cluster) withJobs(ctx context.Context, secret string,
 		return nil, err
 	}
 	return measure(s)
+}
+
+// retry calls try until it succeeds, for up to a minute.
+func retry(ctx context.Context, try func() error) error {
+	for began := time.Now(); ; {
+		err := try()
+		if err == nil || time.Since(began) > time.Minute || backoff.Sleep(ctx, 250*time.Millisecond) != nil {
+			return err
+		}
+	}
 }
 
 // deploy submits a service, and returns how many seconds it takes until all instances serve.

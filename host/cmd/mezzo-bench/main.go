@@ -28,16 +28,13 @@ func main() {
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use: "mezzo-bench", Short: "Measure Mezzo on this machine", SilenceErrors: true, SilenceUsage: true,
-		Long: `Measures Mezzo on this machine. Each benchmark starts its own cluster in a temporary folder, and
-removes it afterward. Baselines are measured in the same run.
-
-Benchmarks with a real agent need root. They use what 'mezzo cluster init' sets up, in their own
-namespaces. The others configure masters by hand, and simulate the agents.`,
+		Long: `Measures Mezzo's masters and job scheduler on this machine, with simulated agents. Each benchmark
+starts its own cluster in a temporary folder, and removes it afterward. Baselines are measured in the
+same run.`,
 	}
 	output := root.PersistentFlags().StringP("output", "o", "table", "output format: table or json (a single object)")
 	bin := root.PersistentFlags().String("bin", "bin", "folder that contains the Mezzo binaries")
 	r := &report{output: output, w: os.Stdout}
-	root.AddCommand(newLaunch(r, bin), newNomad(r, bin), newDocker(r, bin), newCold(r, bin))
 	root.AddCommand(newMaster(r, bin), newAgents(r, bin), newFailover(r, bin))
 	root.AddCommand(newPlacement(r, bin), newArray(r, bin), newTrace(r, bin))
 	return root

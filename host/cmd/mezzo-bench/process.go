@@ -1,12 +1,6 @@
 package main
 
-import (
-	"errors"
-	"syscall"
-	"time"
-
-	"github.com/prometheus/procfs"
-)
+import "github.com/prometheus/procfs"
 
 // descendants returns a process and all processes below it.
 func descendants(pid int) ([]int, error) {
@@ -47,12 +41,4 @@ func cpuTime(pids ...int) (float64, error) {
 		}
 	}
 	return ticks / ticksPerSecond, nil
-}
-
-// cpuOfOthers returns how much CPU time all other processes in the PID namespace have used, in seconds.
-func cpuOfOthers() (float64, error) {
-	var self syscall.Rusage
-	all, err := cpuTime(1)
-	err = errors.Join(err, syscall.Getrusage(syscall.RUSAGE_SELF, &self))
-	return all - time.Duration(self.Utime.Nano()+self.Stime.Nano()).Seconds(), err
 }

@@ -25,6 +25,4 @@ func at(sorted []time.Duration, q float64) float64 {
 	return milliseconds(sorted[min(i, len(sorted)-1)])
 }
 
-func median(series []float64) float64 { return slices.Sorted(slices.Values(series))[len(series)/2] }
-
 func milliseconds(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
