@@ -220,7 +220,7 @@ generate-check: generate ## fail if generated files are outdated
 	git diff --exit-code -- '*.pb.go' '*_gen.go'
 
 bench: build libmesos ## run the benchmarks in docs/benchmarks.md
-	@scripts/deps benchmarks web pools
+	@scripts/deps benchmarks restic web pools
 	@scripts/bench
 
 deps: ## install what the tests need, except Wine, Flink and the machines for deployments

@@ -38,18 +38,24 @@ echo '{"default": [{"type": "insecureAcceptAnything"}]}' >disk9/home/.config/con
 login() { echo "mezzo login 10.7.0.1 $(grep -o -e '--fingerprint.*' out1) --principal shop-dev --secret-file /mnt/tmp/shop-dev"; }
 `
 
-// buildersFolder returns the folder in which scripts/deps has unpacked the builders.
-func buildersFolder(t *testing.T) string {
+// depsFolder returns the folder in which scripts/deps unpacks programs. It must have the paths, which a group installs.
+func depsFolder(t testing.TB, group string, paths ...string) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
 	check(t, err)
 	cache = filepath.Join(cache, "mezzo-test")
-	for _, path := range []string{"buildah", "docker.io", "workloads/python.tar"} {
+	for _, path := range paths {
 		if _, err := os.Stat(filepath.Join(cache, path)); err != nil {
-			t.Fatalf("%v; run scripts/deps workloads", err)
+			t.Fatalf("%v; run scripts/deps %s", err, group)
 		}
 	}
 	return cache
+}
+
+// buildersFolder returns the folder in which scripts/deps has unpacked the builders.
+func buildersFolder(t *testing.T) string {
+	t.Helper()
+	return depsFolder(t, "workloads", "buildah", "docker.io", "workloads/python.tar")
 }
 
 // followTutorial runs the tutorial as a team member, on two machines with a front door. Meanwhile, a client keeps requesting the page.
@@ -235,10 +241,9 @@ echo "images:" $(m image list | awk '/^images.mezzo/ { print $1 }')
 
 // TestBuilds builds images with the real Buildah, Podman and Docker.
 func TestBuilds(t *testing.T) {
-	buildersFolder(t)
-	shared := t.TempDir()
+	cache, shared := buildersFolder(t), t.TempDir()
 	const copyBase = "\ncp shared/box:latest.tar shared/box.tar" // Buildah can't read a path with a colon
-	t.Log(lan.RunMachines(t, shared, dockerPrelude(t)+copyBase+builderPrelude+builtProject+badBuilds+goodBuilds+otherBuilders,
+	t.Log(lan.RunMachines(t, shared, dockerPrelude(t, cache)+copyBase+builderPrelude+builtProject+badBuilds+goodBuilds+otherBuilders,
 		`^after bad input and a plan: 0 jobs, 0 bytes$`, `^note: agents pull the image of shop/other; to build it instead, pass --build$`,
 		`^builds: 1; resumed: sent the image shop/web: [0-3](\.\d)? MiB$`, `^web has red one, other has .*No such file`,
 		`^unchanged: versions 1 1 1, 0 sent$`, `^changed: versions 2 2 2, sent the image shop/web: \d KiB$`, `^worker has two, other has two$`,

@@ -56,12 +56,10 @@ story() {
 }
 `
 
-// dockerPrelude defines the functions that run Docker, and sets cache to the folder in which scripts/deps unpacks programs.
-func dockerPrelude(t testing.TB) string {
+// dockerPrelude sets cache to the folder of scripts/deps, and defines the functions that run Docker.
+func dockerPrelude(t testing.TB, cache string) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
-	check(t, err)
-	return fmt.Sprintf("cache=%q", filepath.Join(cache, "mezzo-test")) + lan.Source(t, "testdata/docker.sh")
+	return fmt.Sprintf("cache=%q", cache) + lan.Source(t, "testdata/docker.sh")
 }
 
 // composeOnDocker runs composeStory on a machine with its own Docker daemon.
@@ -122,16 +120,10 @@ diff docker.answers mezzo.answers
 // One Compose file gives the same responses on Docker Compose and on two Mezzo agents. The responses still match after each
 // service crashes, after files change, and after the project is taken down and brought back up.
 func TestComposeAnswersAsOnDocker(t *testing.T) {
-	cache, err := os.UserCacheDir()
-	check(t, err)
-	cache = filepath.Join(cache, "mezzo-test")
-	if _, err := os.Stat(filepath.Join(cache, "compose")); err != nil {
-		t.Fatal("Docker Compose is missing: run scripts/deps workloads")
-	}
-	shared := t.TempDir()
+	cache, shared := depsFolder(t, "workloads", "compose"), t.TempDir()
 	check(t, os.CopyFS(filepath.Join(shared, "project"), os.DirFS("testdata/compose")))
 	saveComposeImages(t, shared, filepath.Join(cache, "workloads"))
-	lan.RunMachines(t, shared, dockerPrelude(t)+composeStory+composeOnDocker+composeOnMezzo,
+	lan.RunMachines(t, shared, dockerPrelude(t, cache)+composeStory+composeOnDocker+composeOnMezzo,
 		`^mezzo: Hello, guest cy, says user 1000\nmezzo: visits: ann app bob cy dan db proxy redis_cache\nmezzo: migrations: 2$`,
 		`^mezzo: cached: 1, warm-ups: 1\nmezzo: notes: first ann bob app db redis_cache proxy dan cy\nmezzo: last guest: dan$`,
 		`^mezzo: Open on Sundays\nmezzo: A page for ann\nmezzo: The new guest book$`,

@@ -61,7 +61,8 @@ func BenchmarkColdStart(b *testing.B) {
 // reportLaunches runs a script from testdata/launches, with the flags and further variables.
 func reportLaunches(b *testing.B, file, variables, want string) {
 	b.Helper()
-	script := fmt.Sprintf("launches=%d rounds=%d %s\n", *launches, *rounds, variables) + realDisks + dockerPrelude(b) +
+	cache := depsFolder(b, "benchmarks", "docker.io", "nomad")
+	script := fmt.Sprintf("launches=%d rounds=%d %s\n", *launches, *rounds, variables) + realDisks + dockerPrelude(b, cache) +
 		lan.Source(b, "testdata/timing.sh", "testdata/launches/prelude.sh", "testdata/launches/"+file)
 	reportTimes(b, func() string { return lan.RunMachines(b, b.TempDir(), script, want) })
 }

@@ -3,7 +3,6 @@ tools() {
 	on 9 env PATH="$cache/docker.io/usr/bin:$cache/docker.io/usr/sbin:$cache/compose/bin:$PATH" DOCKER_HOST=unix:///run/docker.sock "$@"
 }
 start_docker() {
-	[ -d "$cache/docker.io" ] || { echo 'Docker is missing: run scripts/deps benchmarks'; exit 1; }
 	printf '%s\n' 'version = 2' 'disabled_plugins = ["io.containerd.grpc.v1.cri", "io.containerd.internal.v1.opt"]' >containerd.toml
 	echo '{"containerd": "/run/containerd/containerd.sock", "deprecated-key-path": "/run/key.json"}' >daemon.json
 	tools containerd --config containerd.toml >log-containerd 2>&1 &

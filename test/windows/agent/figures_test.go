@@ -22,7 +22,9 @@ import (
 
 var launches = flag.Int("launches", 1, "how many tasks TestFigures measures")
 
-// TestFigures measures an idle agent's memory, and launches beside bare calls of CreateProcess; see docs/benchmarks.md.
+// TestFigures measures an idle agent's memory, and launches beside bare calls of CreateProcess. To get figures under Wine, run:
+//
+//	scripts/windows test/windows/agent -run TestFigures -launches 7 -count 8
 func TestFigures(t *testing.T) {
 	r := start(t, cluster.Site{})
 	var counters struct { // PROCESS_MEMORY_COUNTERS

@@ -1,6 +1,5 @@
 # Mezzo and Nomad take $rounds turns at a batch job of $launches tasks. Nomad has one server and one client.
 PATH=$cache/nomad/bin:$PATH
-command -v nomad >/dev/null || { echo 'Nomad is missing: run scripts/deps benchmarks'; exit 1; }
 
 cat >both.hcl <<END
 bind_addr            = "127.0.0.1"
