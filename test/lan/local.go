@@ -52,7 +52,11 @@ func RunLocal(t testing.TB, without []string, script string, want ...string) str
 		}
 	}
 	script = `chmod 755 "$1"` + localPrelude + sourceCopy("lan/testdata/checks.sh", checks) + script
-	cmd := exec.CommandContext(t.Context(), "timeout", "--signal=KILL", "540", "unshare", "--net", "--pid", "--mount-proc", "--kill-child",
+	limit := "9m" // less than that of go test, so that the script's output is printed
+	if _, ok := t.(*testing.B); ok {
+		limit = "30m"
+	}
+	cmd := exec.CommandContext(t.Context(), "timeout", "--signal=KILL", limit, "unshare", "--net", "--pid", "--mount-proc", "--kill-child",
 		"bash", "-ec", script, "bash", bin)
 	cmd.Env = cluster.Environment()
 	out, err := cmd.CombinedOutput()
