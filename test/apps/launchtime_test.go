@@ -84,7 +84,8 @@ func largeLayers(b *testing.B, folder string) (layers []v1.Layer) {
 			if i%every == 0 {
 				size += extra
 			}
-			tree[fmt.Sprintf("%s/%d/%d/%d", folder, layer, i/20, i)] = &fstest.MapFile{Data: pieces[i*4096%(len(program)/2):][:size], Mode: 0o755}
+			data := pieces[i*4096%(len(program)/2):][:size]
+			tree[fmt.Sprintf("%s/%d/%d/%d", folder, layer, i/20, i)] = &fstest.MapFile{Data: data, Mode: 0o755}
 		}
 		r, w := io.Pipe()
 		go func() {
