@@ -184,7 +184,7 @@ func (l *logs) readers(sandbox *client.Sandbox, label string, lines int) (all []
 
 func (l *logs) print(ctx context.Context, sandbox *client.Sandbox, label string) error {
 	l.found = true
-	if l.both {
+	if l.both || label != "" && l.readsOutput() { // a search takes one request, and reading a file takes at least four
 		all := answers{{"the agent", sandbox.Search(ctx, l.params)}}
 		defer all.close()
 		if len(all.principals()) > 0 { // otherwise, reading the files finds the reason

@@ -55,6 +55,7 @@ func load(ctx context.Context, options Options, r *report) (*model, error) {
 	}
 	written, err := loader.LoadWithContext(ctx, details, named, func(o *loader.Options) {
 		o.ResolvePaths, o.SkipResolveEnvironment, o.SkipResolveLabels = false, true, true
+		o.SkipValidation, o.SkipConsistencyCheck = true, true // the first load has done both
 	})
 	if err != nil {
 		return nil, r.explain(err)

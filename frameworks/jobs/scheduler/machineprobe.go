@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"strconv"
+	"sync"
 	"syscall"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/fleet"
@@ -36,6 +37,20 @@ func (p *prober) addMachineProbe(i *job.Instance, known *probe) {
 			address: net.JoinHostPort(i.Address, strconv.Itoa((*ports)[i.Agent])),
 		}
 	}
+}
+
+// machineTries has one round's attempts to connect to machines, by address.
+type machineTries map[string]func() error
+
+// share returns try, or for the probe of a machine, the attempt that all instances on that machine share.
+func (m machineTries) share(b *probe, try func() error) func() error {
+	if !b.ofMachine {
+		return try
+	}
+	if m[b.address] == nil {
+		m[b.address] = sync.OnceValue(try)
+	}
+	return m[b.address]
 }
 
 // isRefusal reports whether err is "connection refused", on Unix or Windows.

@@ -136,13 +136,14 @@ func (p *prober) list(state *job.State) {
 }
 
 func (p *prober) start(ctx context.Context) {
-	now := time.Now()
+	now, tries := time.Now(), machineTries{}
 	for _, b := range p.probes {
 		due := now.After(b.next) || b.condition == job.Reachable && p.troubled[b.instance.Agent]
 		if due && !b.busy && p.running < maxProbes {
 			p.running, b.busy = p.running+1, true
+			try := tries.share(b, func() error { return p.try(ctx, b) })
 			go func() {
-				b.err = p.try(ctx, b)
+				b.err = try()
 				if b.needsWitness() {
 					b.verdict = p.witness.ask(ctx, p.session.team.Masters, b.instance.Agent)
 				}
