@@ -11,8 +11,9 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// exportPart is the maximum number of archive bytes in one message.
-const exportPart = 256 << 10
+// exportPart is the maximum number of archive bytes in one message. gRPC clears a buffer of 1 MiB for any message over 32 KiB,
+// so a message should just fit into that.
+const exportPart = 1<<20 - 16
 
 // copyServer serves a driver that is a volume.Copier. Copies can take hours, so its calls bypass the per-volume queues.
 type copyServer struct {

@@ -2,11 +2,10 @@ package command
 
 import (
 	"bytes"
-	"compress/gzip"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"math"
 	"os"
@@ -14,10 +13,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/klauspost/compress/gzip"
 	"github.com/moby/term"
 	"github.com/spf13/cobra"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/watchdog"
 	"github.com/mezzo-cluster/mezzo/internal/sys/atomicfile"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -62,7 +63,7 @@ func (a *app) download(ctx context.Context, r job.VolumeRequest, w io.Writer) (i
 	if v, _ := a.volumeWithOperation(ctx, r.ID); v != nil { // if the lookup fails, the bar has no total
 		source.total = int64(max(v.Progress.Total, v.UsedBytes))
 	}
-	size, err := io.Copy(w, source)
+	size, err := watchdog.Copy(w, source)
 	source.bar.clear()
 	if _, local := errors.AsType[*os.PathError](err); err == nil || local {
 		return size, err
@@ -87,7 +88,7 @@ func (a *app) resultAfterBreak(ctx context.Context, id string) *job.Operation {
 }
 
 func writeArchive(file string, write func(io.Writer) error) error {
-	sent, plain := sha256.New(), write
+	sent, plain := crc32.NewIEEE(), write
 	write = func(w io.Writer) error { return plain(io.MultiWriter(w, sent)) }
 	if isCompressed(file) {
 		write = compressed(write)
@@ -113,15 +114,15 @@ func isCompressed(file string) bool {
 	return strings.HasSuffix(file, ".gz") || strings.HasSuffix(file, ".tgz")
 }
 
-// checkSaved reads an archive back, and returns an error unless it has the given SHA-256 hash.
+// checkSaved reads an archive back, and returns an error unless it has the given CRC-32.
 func checkSaved(saved io.Reader, compressed bool, want []byte) (err error) {
 	if compressed {
 		if saved, err = gzip.NewReader(saved); err != nil {
 			return err
 		}
 	}
-	got := sha256.New()
-	if _, err := io.Copy(got, saved); err != nil {
+	got := crc32.NewIEEE()
+	if _, err := watchdog.Copy(got, saved); err != nil {
 		return err
 	}
 	if !bytes.Equal(got.Sum(nil), want) {
@@ -213,7 +214,7 @@ func interruptible(ctx context.Context, from io.Reader) io.Reader {
 	reader, writer := io.Pipe()
 	context.AfterFunc(ctx, func() { writer.CloseWithError(ctx.Err()) })
 	go func() {
-		_, err := io.Copy(writer, from)
+		_, err := watchdog.Copy(writer, from)
 		writer.CloseWithError(err)
 	}()
 	return reader

@@ -68,6 +68,7 @@ check_holes() {
 check_image
 open_repository
 find_backup
+while [ ! -e restored ]; do sleep 0.2 && sync -f /volume || exit; done & # so that the disk works while restic does
 if [ -n "$MEZZO_DIGESTS" ] && grep -q '"mezzo-digest=' found; then # the scheduler compares, and needn't read holes for that
 	restore
 	relink
@@ -77,5 +78,6 @@ else
 	compare "$backup"
 fi
 check_holes
-sync -f /volume || exit
+: >restored
+wait $! && sync -f /volume || exit
 cat found

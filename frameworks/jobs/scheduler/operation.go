@@ -13,6 +13,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/watchdog"
 	"github.com/mezzo-cluster/mezzo/internal/server/rest"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
@@ -118,7 +119,7 @@ func (o *operation) export(ctx context.Context, to io.Writer) error {
 		return err
 	}
 	defer archive.Close()
-	_, err = io.Copy(io.MultiWriter(to, o), archive)
+	_, err = watchdog.Copy(io.MultiWriter(to, o), archive)
 	return err
 }
 

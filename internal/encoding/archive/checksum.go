@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path"
@@ -16,6 +17,7 @@ import (
 
 // Checksum describes the tree that an archive should have made. Unlike a digest, it doesn't depend on the order of the entries,
 // and an entry that a later one replaces can be taken out again. It includes inode numbers, so it fits only that one tree.
+// It guards against accidents, so a file's contents count with their CRC-32, which is many times as fast as SHA-256.
 type Checksum [len(aspects)][sha256.Size]byte
 
 // toggle adds fields to an aspect, or takes them out if they were added before.
@@ -41,7 +43,7 @@ func (c *Checksum) toggleEntry(e entry, contents []byte) {
 
 // toggleStored toggles an entry as it is on the disk.
 func (c *Checksum) toggleStored(ctx context.Context, e entry, buffer []byte) error {
-	contents, err := hashContents(ctx, e, buffer)
+	contents, err := hashContents(ctx, crc32.NewIEEE(), e, buffer)
 	c.toggleEntry(e, contents)
 	return err
 }

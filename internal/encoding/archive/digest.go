@@ -25,7 +25,8 @@ var aspects = [...]string{"names", "contents", "links", "owners", "modes", "time
 // The entries come in the order of walk, with the paths "./", "./folder/" and "./folder/file". "files" counts them, and "bytes"
 // adds up the lengths of the regular files, each inode once. A HASH is the first half of a SHA-256 hash, in hexadecimal, of the
 // fields that the function facets lists for each entry. The first field of "names" is the path. A field is encoded as a
-// netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. An inode's further names have only two aspects.
+// netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. A file's contents are their SHA-256 hash.
+// An inode's further names have only two aspects.
 // "highest-id" is the highest user or group in the owners and ACLs. It tells whether a user namespace can show the whole tree.
 func Digest(ctx context.Context, top *os.File) (string, error) {
 	var hashes [len(aspects)]hash.Hash
@@ -39,7 +40,7 @@ func Digest(ctx context.Context, top *os.File) (string, error) {
 		files++
 		bytes += uint64(e.Size) //nolint:gosec // never negative
 		highest = max(highest, highestID(e.Header))
-		contents, err := hashContents(ctx, e, buffer)
+		contents, err := hashContents(ctx, sha256.New(), e, buffer)
 		writeFields(hashes[0], e.Name)
 		for n, fields := range facets(e.Header, contents) {
 			writeFields(hashes[n], fields...)
@@ -96,10 +97,9 @@ func writeFields(to hash.Hash, fields ...any) {
 	}
 }
 
-// hashContents returns the SHA-256 hash of an entry's blocks that aren't all zeros. Each block follows its offset, which has
+// hashContents returns the hash of an entry's blocks that aren't all zeros. Each block follows its offset, which has
 // eight bytes with the highest first. The last block ends with the file. Only regular files have blocks.
-func hashContents(ctx context.Context, e entry, buffer []byte) ([]byte, error) {
-	h := sha256.New()
+func hashContents(ctx context.Context, h hash.Hash, e entry, buffer []byte) ([]byte, error) {
 	err := readData(ctx, e.file, e.Size, buffer, hashBlocks(h))
 	return h.Sum(nil), err
 }

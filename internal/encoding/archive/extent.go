@@ -16,7 +16,7 @@ const (
 	// block is the unit in which archives and digests tell data from holes. It's part of the digest's definition.
 	block      = 4096
 	bufferSize = 64 * block
-	// maxExtents limits the map of one sparse file to 4 MiB of memory, which is what the agent charges for an import or export.
+	// maxExtents limits the map of one sparse file to 4 MiB of memory, which is less than the agent charges for an import or export.
 	maxExtents = 1 << 18
 )
 

@@ -6,9 +6,9 @@ import (
 	"archive/tar"
 	"bufio"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"path"
@@ -97,7 +97,7 @@ func (u *unpacker) unpack(ctx context.Context, h *tar.Header) (err error) {
 	if err := u.makeFolder(ctx, path.Dir(h.Name)); err != nil {
 		return err
 	}
-	e, contents := entry{Header: h}, sha256.New()
+	e, contents := entry{Header: h}, crc32.NewIEEE()
 	if e.inode, err = u.create(ctx, h); err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -77,6 +76,8 @@ type filler struct {
 	draft     string
 	top       *os.File
 	watchDisk archive.Room
+	// stopWriteback is nil for a folder.
+	stopWriteback func()
 
 	asked, size    int64 // the image's size at first, and now; 0 for a folder
 	share, written int64
@@ -95,7 +96,12 @@ func (f *filler) unpack(ctx context.Context, from io.Reader) (archive.Checksum, 
 	return expected, syncAll(f.top)
 }
 
-func (f *filler) close() { _ = f.top.Close() } // it may be nil, or closed already
+func (f *filler) close() {
+	if f.stopWriteback != nil {
+		f.stopWriteback()
+	}
+	_ = f.top.Close() // it may be nil, or closed already
+}
 
 func (f *filler) open(ctx context.Context) error {
 	info, err := os.Stat(f.draft)
@@ -109,6 +115,7 @@ func (f *filler) open(ctx context.Context) error {
 		f.watchDisk, f.share = f.volumes.watchDisk(nil), math.MaxInt64
 		return nil
 	}
+	f.stopWriteback = writeBackMeanwhile(ctx, f.top, unix.Syncfs)
 	if f.size = info.Size(); f.asked == 0 {
 		f.asked = f.size
 	}
@@ -147,9 +154,10 @@ func (f *filler) enlarge(ctx context.Context) error {
 	if f.written > f.asked {
 		return unix.ENOSPC
 	}
-	if err := errors.Join(syncAll(f.top), f.top.Close()); err != nil {
+	if err := syncAll(f.top); err != nil {
 		return err
 	}
+	f.close()
 	more := max(f.asked/32, f.size-f.asked, 1<<20) &^ (1<<20 - 1)
 	if err := f.volumes.grow(ctx, f.draft, f.draft, f.size+more); err != nil {
 		return err

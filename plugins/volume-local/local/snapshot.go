@@ -88,6 +88,7 @@ func (v *Volumes) copyImage(ctx context.Context, image string, top *os.File, dra
 	if err != nil {
 		return 0, err
 	}
+	defer writeBackMeanwhile(ctx, to, startWriting)()
 	if paused, err = whileFrozen(ctx, top, copyData); err != nil {
 		return 0, err
 	}

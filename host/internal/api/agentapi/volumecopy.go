@@ -16,8 +16,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// archiveMemory is how many bytes of an archive can be buffered between the agent and a plugin. It equals gRPC's window size.
-const archiveMemory = 4 << 20
+// archiveMemory is how many bytes of an archive can be buffered between the agent and a plugin: gRPC's window, and two messages.
+const archiveMemory = 6 << 20
 
 func (e *Endpoints) snapshotVolume(w http.ResponseWriter, r *http.Request, who auth.Principal) error {
 	v, err := e.permitVolume(r, who, authorizer.ReadLocalVolume, "name", "to")

@@ -50,7 +50,7 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who auth.Principa
 		_ = control.Flush()
 		out = endpoint.Flushing(w)
 	}
-	if _, err := io.Copy(out, resp.Body); err != nil {
+	if _, err := io.CopyBuffer(out, resp.Body, make([]byte, maxFrame)); err != nil {
 		panic(http.ErrAbortHandler) // so that the client doesn't take a part for the whole
 	}
 	for _, name := range []string{endpoint.WaitStatusTrailer, server.DigestTrailer} {

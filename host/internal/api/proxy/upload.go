@@ -31,7 +31,7 @@ func (b *detachedBody) Read(p []byte) (int, error) {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	if b.buffer == nil {
-		b.buffer = make([]byte, min(len(p), maxRead))
+		b.buffer = make([]byte, min(len(p), maxFrame))
 	}
 	var n int
 	result := make(chan error, 1)

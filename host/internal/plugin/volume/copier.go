@@ -1,6 +1,7 @@
 package volume
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -68,6 +69,9 @@ func (d *Driver) Export(ctx context.Context, r contract.ExportVolumeRequest, arc
 	}
 }
 
+// importPart makes a message just fit into gRPC's buffer of 1 MiB, which it clears for any message over 32 KiB.
+const importPart = 1<<20 - 16
+
 // Import makes a volume from a tar archive.
 func (d *Driver) Import(ctx context.Context, t contract.Target, archive io.Reader) (none contract.Imported, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -78,16 +82,17 @@ func (d *Driver) Import(ctx context.Context, t contract.Target, archive io.Reade
 	if err != nil {
 		return none, d.plugin.Wrap(err)
 	}
-	buffer := make([]byte, 64<<10)
+	var part bytes.Buffer
 	// If sending fails, the plugin has ended the call, and CloseAndRecv says why.
 	for next := (&volumev1.ImportVolumeRequest{Target: volumeconv.TargetToProto(t)}); stream.Send(next) == nil; {
-		n, err := archive.Read(buffer)
-		if n == 0 && errors.Is(err, io.EOF) {
-			break
-		} else if err != nil && !errors.Is(err, io.EOF) {
+		part.Reset()
+		n, err := part.ReadFrom(io.LimitReader(archive, importPart))
+		if err != nil {
 			return none, sdk.Errorf(sdk.FailedPrecondition, "receive the archive: %w", err)
+		} else if n == 0 {
+			break
 		}
-		next = &volumev1.ImportVolumeRequest{Data: buffer[:n]}
+		next = &volumev1.ImportVolumeRequest{Data: part.Bytes()}
 	}
 	response, err := stream.CloseAndRecv()
 	return volumeconv.ImportedFromProto(response.GetImported()), d.plugin.Wrap(err)
