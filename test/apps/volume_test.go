@@ -265,6 +265,13 @@ func TestFailedBackupsAndRestores(t *testing.T) { //nolint:paralleltest // it st
 // A move or an import that fails says why, and leaves the old data in use.
 func TestFailedMovesAndImports(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunMachines(t, withRestic(t), "cluster 2; teams shop"+volumesPrelude+notesJob+`
+		echo an image that the other machine cannot get
+		mv shared/box:latest.tar hidden.tar
+		refused 'pull box on m1' dev job volume move shop_notes --to m1
+		mv hidden.tar shared/box:latest.tar
+		intact m2 first
+		[ "$(in_notes 'busybox cat /data/log')" = start ]
+
 		echo a full disk
 		volumes=$dir/agent/plugins/volume-local/volumes
 		on 1 sh -c "mkdir -p -m 700 $volumes; truncate -s 300M /var/lib/small; mkfs.ext4 -q /var/lib/small; mount -o loop /var/lib/small $volumes; chmod 700 $volumes"

@@ -155,7 +155,7 @@ func (c *Config) newServer(s *store.Store, shared *documents, log *slog.Logger) 
 	server.Metrics.MustRegister(measure.Certificate(c.CertFile, c.KeyFile))
 	server.Audit = c.openAudit(log)
 	server.Uploads = c.openUploads(s, trust, log)
-	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dial}
+	login := leader.Config{Masters: c.Masters, TLS: trust, Dial: dialMaster}
 	if server.Masters, err = leader.New(login); err != nil {
 		return nil, err
 	}
@@ -244,4 +244,13 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, t *teams, 
 	group.Go(func() error { return handler.Serve(streams, nil) })
 	group.Go(func() error { return handler.Serve(nil, packets) })
 	return nil
+}
+
+// dialMaster is like dial, for connections that also carry volumes.
+func dialMaster(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return listener.Batching(conn), nil
 }

@@ -22,6 +22,14 @@ func (t *Team) LookUp(ctx context.Context, v *job.Version, task *job.Task, optio
 	if s == nil {
 		return pull.Answer{}, nil // the submission fails for the same reason
 	}
+	begin := func(done func(pull.Answer)) *pull.Lookup { return s.core.Queue.Pulls.LookUp(v, task, done) }
+	return s.awaitLookup(ctx, lookupTime, optional, begin)
+}
+
+// beginLookup begins a lookup on the event loop.
+type beginLookup func(done func(pull.Answer)) *pull.Lookup
+
+func (s *session) awaitLookup(ctx context.Context, limit time.Duration, optional bool, begin beginLookup) (pull.Answer, error) {
 	var l *pull.Lookup // it belongs to the loop
 	answers := make(chan pull.Answer, 1)
 	finish := func(a pull.Answer) {
@@ -39,10 +47,10 @@ func (t *Team) LookUp(ctx context.Context, v *job.Version, task *job.Task, optio
 			})
 		}
 	}
-	s.post(func() { l = s.core.Queue.Pulls.LookUp(v, task, finish) })
+	s.post(func() { l = begin(finish) })
 	end := endIf(func() bool { return true })
 	defer time.AfterFunc(optionalOfferTime, endIf(func() bool { return optional && !l.Asking() })).Stop()
-	defer time.AfterFunc(lookupTime, end).Stop()
+	defer time.AfterFunc(limit, end).Stop()
 	defer context.AfterFunc(ctx, end)()
 	select {
 	case a := <-answers:

@@ -5,12 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
+	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/pull"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/transfer"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/core/volume"
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
 	"github.com/mezzo-cluster/mezzo/internal/server"
 )
+
+// pullTime limits the pull of one image before a move.
+const pullTime = time.Hour
 
 var errCopyDiffers = errors.New("the copy differs from the original")
 
@@ -21,6 +26,9 @@ func (o *operation) move(ctx context.Context) error {
 		return err
 	}
 	if err := o.enter(ctx, job.StepCopying); err != nil {
+		return err
+	}
+	if err := o.pullImages(ctx); err != nil {
 		return err
 	}
 	ids := make([]string, len(o.Copies))
@@ -42,6 +50,32 @@ func (o *operation) move(ctx context.Context) error {
 		}
 	}
 	return o.switchOver(ctx, ids)
+}
+
+// pullImages has the target machine pull the jobs' images, so that the downtime doesn't include that. If the machine has no room
+// for a pull, the job pulls later.
+func (o *operation) pullImages(ctx context.Context) error {
+	var images map[*job.Task]*job.Version
+	err := o.tell(ctx, func(ts *transfer.Transfers) (err error) {
+		images, err = ts.Images(o.ID)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	to := o.Copies[0].At
+	for task, version := range images {
+		answer, err := o.session.awaitLookup(ctx, pullTime, true, func(done func(pull.Answer)) *pull.Lookup {
+			return o.session.core.Queue.Pulls.PullOn(to.Agent, version, task, done)
+		})
+		if err != nil {
+			return err
+		}
+		if answer.Failed {
+			return fmt.Errorf("pull %s on %s: %s; to move the volume anyway, stop its jobs first", task.Image, to.Host, answer.Problem)
+		}
+	}
+	return nil
 }
 
 // finishCopy updates the copy with the given ID. If a plugin can't do that, or the result differs, it copies the whole volume again.

@@ -25,7 +25,7 @@ var aspects = [...]string{"names", "contents", "links", "owners", "modes", "time
 // The entries come in the order of walk, with the paths "./", "./folder/" and "./folder/file". "files" counts them, and "bytes"
 // adds up the lengths of the regular files, each inode once. A HASH is the first half of a SHA-256 hash, in hexadecimal, of the
 // fields that the function facets lists for each entry. The first field of "names" is the path. A field is encoded as a
-// netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. A file's contents are their SHA-256 hash.
+// netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. File contents count with their SHA-256 hash (see hashContents).
 // An inode's further names have only two aspects.
 // "highest-id" is the highest user or group in the owners and ACLs. It tells whether a user namespace can show the whole tree.
 func Digest(ctx context.Context, top *os.File) (string, error) {
@@ -35,17 +35,14 @@ func Digest(ctx context.Context, top *os.File) (string, error) {
 	}
 	var files, bytes uint64
 	var highest int64
-	buffer := make([]byte, bufferSize)
-	err := walk(ctx, top, func(e entry) error {
+	err := walkHashed(ctx, top, func(h *tar.Header, contents []byte) {
 		files++
-		bytes += uint64(e.Size) //nolint:gosec // never negative
-		highest = max(highest, highestID(e.Header))
-		contents, err := hashContents(ctx, sha256.New(), e, buffer)
-		writeFields(hashes[0], e.Name)
-		for n, fields := range facets(e.Header, contents) {
+		bytes += uint64(h.Size) //nolint:gosec // never negative
+		highest = max(highest, highestID(h))
+		writeFields(hashes[0], h.Name)
+		for n, fields := range facets(h, contents) {
 			writeFields(hashes[n], fields...)
 		}
-		return err
 	})
 	parts := []string{fmt.Sprintf("v1;files=%d;bytes=%d;highest-id=%d", files, bytes, highest)}
 	for n, h := range hashes {

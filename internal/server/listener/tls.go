@@ -54,7 +54,7 @@ func FollowTLS(log *slog.Logger, load func() (*TLS, error), files ...string) (*T
 
 // Handshake performs the TLS handshake on a connection. The caller must set the connection's deadline first.
 func (t *TLS) Handshake(raw net.Conn) (*tls.Conn, error) {
-	secure := tls.Server(raw, t.Config)
+	secure := tls.Server(Batching(raw), t.Config)
 	if err := t.handshake(secure); err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ func (l secureListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return secureConn{tls.Server(raw, l.tls.Config), l.tls}, nil
+	return secureConn{tls.Server(Batching(raw), l.tls.Config), l.tls}, nil
 }
 
 type secureConn struct {

@@ -33,6 +33,8 @@ type Lookup struct {
 	rules   []fleet.Rule
 	done    func(Answer)
 	answer  Answer
+	// only is the ID of the one agent that may be asked, or empty.
+	only string
 	// asked has the agents that got a task, and tasks those of the tasks that haven't ended, by task ID.
 	asked []string
 	tasks map[string]string
@@ -42,8 +44,15 @@ type Lookup struct {
 
 // LookUp begins to look up the image of t, one of v's tasks. A later call into the core calls done once, unless EndLookup comes first.
 func (ps *Pulls) LookUp(v *job.Version, t *job.Task, done func(Answer)) *Lookup {
-	l := &Lookup{version: job.PullerOf(v, t), rules: ps.fleet.RulesOf(&v.Spec), done: done, tasks: map[string]string{}}
-	l.version.Spec.Task.ImageDigest, l.answer.Problem = jobproto.LookUpDigest, "no agent was available to ask"
+	l := ps.PullOn("", v, t, done)
+	l.version.Spec.Task.ImageDigest, l.rules = jobproto.LookUpDigest, ps.fleet.RulesOf(&v.Spec)
+	return l
+}
+
+// PullOn is like LookUp, but has one agent pull the image that t has now.
+func (ps *Pulls) PullOn(agent string, v *job.Version, t *job.Task, done func(Answer)) *Lookup {
+	l := &Lookup{version: job.PullerOf(v, t), only: agent, done: done, tasks: map[string]string{}}
+	l.answer.Problem = "no agent was available to ask"
 	ps.lookups, ps.Out.Revive = append(ps.lookups, l), true
 	return l
 }
@@ -65,6 +74,9 @@ func (ps *Pulls) EndLookup(l *Lookup) Answer {
 }
 
 func (ps *Pulls) mayAsk(l *Lookup, a *fleet.Agent) bool {
+	if l.only != "" && l.only != a.ID {
+		return false
+	}
 	return len(l.asked) < lookupAgents && !slices.Contains(l.asked, a.ID) && !a.Closed && fleet.Mismatch(l.rules, a) == ""
 }
 

@@ -209,6 +209,22 @@ func (ts *Transfers) Stop(id string) (stopped bool, _ error) {
 	return cutOff || len(using) == 0, nil
 }
 
+// Images returns the tasks with images that use an operation's volumes now, each with its job's version.
+func (ts *Transfers) Images(id string) (map[*job.Task]*job.Version, error) {
+	run, err := ts.get(id)
+	if err != nil {
+		return nil, err
+	}
+	images := map[*job.Task]*job.Version{}
+	for _, i := range ts.instancesOf(run) {
+		e := ts.cache.Jobs[i.Job]
+		for _, t := range e.TaskOf(i).WithImages() {
+			images[t] = e.VersionOf(i)
+		}
+	}
+	return images, nil
+}
+
 func (ts *Transfers) instancesOf(run *Run) (using []*job.Instance) {
 	ts.Look(len(ts.cache.Instances))
 	m := ts.fleet.Locate(run.Copies[0].Volume.At)

@@ -10,6 +10,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"github.com/mezzo-cluster/mezzo/internal/server/listener"
 )
 
 // greeted is a connection whose first bytes have been read into a buffer.
@@ -37,7 +39,7 @@ func startTLS(ctx context.Context, conf *tls.Config, raw net.Conn, address strin
 	if err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
-	conn := tls.Client(raw, forMaster(conf, host))
+	conn := tls.Client(listener.Batching(raw), forMaster(conf, host))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = raw.Close()
 		return nil, err
