@@ -74,4 +74,8 @@ timed command/user-add admin user add "u$seed"
 admin cluster export >cluster.hcl
 quick command/cluster-plan admin cluster apply --dry-run cluster.hcl
 timed command/cluster-backup admin cluster backup cluster.backup
+printf 'machines "survey" {\nagent { max_output_size = "100MiB" }\n}\n' >>cluster.hcl
+timed command/cluster-apply admin cluster apply --yes cluster.hcl
+timed command/cluster-rotate admin cluster rotate --yes --save keys
+cp keys/*/ca.pem ca.pem
 timed command/purge dev job stop --purge shop/
