@@ -47,6 +47,9 @@ quick command/logs-grep dev logs shop/ --grep release
 quick command/exec dev exec shop/s1 -- busybox true
 quick command/run dev run -q -- true
 quick command/run-as-admin admin run -q -- true
+workspace() { echo true | dev workspace start "$@"; }
+timed command/workspace-start workspace --image box --cpus 0.2 --mem 64
+quick command/workspace-enter workspace
 random 1000 >secret
 set_secret() { dev job secret set key <secret; }
 quick command/secret-set set_secret
