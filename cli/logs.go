@@ -187,7 +187,7 @@ func (l *logs) print(ctx context.Context, sandbox *client.Sandbox, label string)
 	if l.both || label != "" && l.readsOutput() { // a search takes one request, and reading a file takes at least four
 		all := answers{{"the agent", sandbox.Search(ctx, l.params)}}
 		defer all.close()
-		if len(all.principals()) > 0 { // otherwise, reading the files finds the reason
+		if len(all.principals()) > 0 || errors.Is(all[0].Err, client.ErrSilent) { // otherwise, reading the files finds the reason
 			if label != "" {
 				label = l.labels.label(l.cmd.OutOrStdout(), Escape(label))
 			}

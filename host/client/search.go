@@ -19,7 +19,8 @@ import (
 // searchPatience is how long an agent may stay silent during a search.
 const searchPatience = 15 * time.Second
 
-var errSilent = errors.New("the agent doesn't answer")
+// ErrSilent is the error of a search whose agent has been silent for too long.
+var ErrSilent = errors.New("the agent doesn't answer")
 
 // Found is an agent's answer to a search in its tasks' output.
 type Found struct {
@@ -38,7 +39,7 @@ type Found struct {
 func (c *Client) Search(ctx context.Context, agent string, params url.Values) *Found {
 	f := &Found{}
 	ctx, f.stop = context.WithCancelCause(ctx)
-	f.silence = time.AfterFunc(searchPatience, func() { f.stop(errSilent) })
+	f.silence = time.AfterFunc(searchPatience, func() { f.stop(ErrSilent) })
 	defer f.silence.Stop()
 	resp, err := c.sendAgent(ctx, &Agent{ID: agent}, leader.Request{Method: http.MethodGet, Path: logblock.Path + "?" + params.Encode()})
 	switch {

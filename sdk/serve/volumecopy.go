@@ -11,8 +11,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/sdk/volume"
 )
 
-// exportPart is the maximum number of archive bytes in one message. gRPC clears a buffer of 1 MiB for any message over 32 KiB,
-// so a message should just fit into that.
+// exportPart is the maximum number of archive bytes in one message. gRPC zeroes a 1 MiB buffer for every message over 32 KiB,
+// so a message should fill it.
 const exportPart = 1<<20 - 16
 
 // copyServer serves a driver that is a volume.Copier. Copies can take hours, so its calls bypass the per-volume queues.

@@ -259,6 +259,7 @@ func (c *Core) Subscribed(framework, region string) {
 func (c *Core) Disconnected() {
 	c.Fleet.Connected = time.Time{}
 	c.Queue.ForgetNotices()
+	c.Queue.Pulls.Disconnected()
 }
 
 // WantedPools returns the pools that offers must describe, without the zero Pool.

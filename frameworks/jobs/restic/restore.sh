@@ -68,7 +68,7 @@ check_holes() {
 check_image
 open_repository
 find_backup
-while [ ! -e restored ]; do sleep 0.2 && sync -f /volume || exit; done & # so that the disk works while restic does
+while [ ! -e restored ] && sleep 0.2; do sync -f /volume || exit; done & # so that the disk works while restic does
 if [ -n "$MEZZO_DIGESTS" ] && grep -q '"mezzo-digest=' found; then # the scheduler compares, and needn't read holes for that
 	restore
 	relink

@@ -29,6 +29,7 @@ func (t *Team) LookUp(ctx context.Context, v *job.Version, task *job.Task, optio
 // beginLookup begins a lookup on the event loop.
 type beginLookup func(done func(pull.Answer)) *pull.Lookup
 
+// awaitLookup runs a lookup until it has an answer, or the limit has passed. An optional one also ends if it gets no offer soon.
 func (s *session) awaitLookup(ctx context.Context, limit time.Duration, optional bool, begin beginLookup) (pull.Answer, error) {
 	var l *pull.Lookup // it belongs to the loop
 	answers := make(chan pull.Answer, 1)

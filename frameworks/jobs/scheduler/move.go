@@ -64,12 +64,14 @@ func (o *operation) pullImages(ctx context.Context) error {
 		return err
 	}
 	to := o.Copies[0].At
+	ctx, stop := o.agent(to.Agent).peer().Watch(ctx)
+	defer stop()
 	for task, version := range images {
 		answer, err := o.session.awaitLookup(ctx, pullTime, true, func(done func(pull.Answer)) *pull.Lookup {
 			return o.session.core.Queue.Pulls.PullOn(to.Agent, version, task, done)
 		})
 		if err != nil {
-			return err
+			return fmt.Errorf("pull %s on %s: %w", task.Image, to.Host, err)
 		}
 		if answer.Failed {
 			return fmt.Errorf("pull %s on %s: %s; to move the volume anyway, stop its jobs first", task.Image, to.Host, answer.Problem)

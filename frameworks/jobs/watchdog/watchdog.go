@@ -115,11 +115,11 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 }
 
 // WriteTo makes package http send a request's body in large chunks, which take far less CPU time for each byte.
-func (r *watchedReader) WriteTo(w io.Writer) (int64, error) { return Copy(w, struct{ io.Reader }{r}) }
+func (r *watchedReader) WriteTo(w io.Writer) (int64, error) { return Copy(w, r) }
 
 // Copy is like io.Copy, with a buffer that suits the transfer of a volume.
 func Copy(to io.Writer, from io.Reader) (int64, error) {
-	return io.CopyBuffer(struct{ io.Writer }{to}, from, make([]byte, provesLife))
+	return io.CopyBuffer(struct{ io.Writer }{to}, struct{ io.Reader }{from}, make([]byte, provesLife))
 }
 
 type watchedBody struct {

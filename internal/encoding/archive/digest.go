@@ -25,8 +25,8 @@ var aspects = [...]string{"names", "contents", "links", "owners", "modes", "time
 // The entries come in the order of walk, with the paths "./", "./folder/" and "./folder/file". "files" counts them, and "bytes"
 // adds up the lengths of the regular files, each inode once. A HASH is the first half of a SHA-256 hash, in hexadecimal, of the
 // fields that the function facets lists for each entry. The first field of "names" is the path. A field is encoded as a
-// netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. File contents count with their SHA-256 hash (see hashContents).
-// An inode's further names have only two aspects.
+// netstring, LENGTH:BYTES followed by a comma, and a number is in decimal. A file's contents are represented by their
+// SHA-256 hash from hashContents. An inode's further names have only two aspects.
 // "highest-id" is the highest user or group in the owners and ACLs. It tells whether a user namespace can show the whole tree.
 func Digest(ctx context.Context, top *os.File) (string, error) {
 	var hashes [len(aspects)]hash.Hash

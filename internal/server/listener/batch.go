@@ -15,6 +15,7 @@ const (
 )
 
 // A process has at most this many batches at a time, so clients that don't read can tie up only 4 MiB.
+// While all are taken, other connections write each record by itself.
 var (
 	batchSlots = make(chan struct{}, 32)
 	batches    = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 8*fullRecord) }}

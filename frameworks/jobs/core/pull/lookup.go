@@ -27,7 +27,8 @@ type Answer struct {
 	Failed bool
 }
 
-// Lookup asks agents which image a tag means now. It uses tasks that only pull, and belongs to no stored job.
+// Lookup asks agents which image a tag means now, or has one agent pull an image.
+// It uses tasks that only pull, and belongs to no stored job.
 type Lookup struct {
 	version *job.Version
 	rules   []fleet.Rule
@@ -71,6 +72,16 @@ func (ps *Pulls) EndLookup(l *Lookup) Answer {
 	clear(l.tasks)
 	ps.lookups = slices.DeleteFunc(ps.lookups, func(other *Lookup) bool { return other == l })
 	return l.answer
+}
+
+// Disconnected ends the lookups from PullOn without an answer, because their tasks may get lost with the master.
+func (ps *Pulls) Disconnected() {
+	for _, l := range slices.Clone(ps.lookups) {
+		if l.only != "" {
+			ps.EndLookup(l)
+			l.done(Answer{})
+		}
+	}
 }
 
 func (ps *Pulls) mayAsk(l *Lookup, a *fleet.Agent) bool {

@@ -209,7 +209,7 @@ func (ts *Transfers) Stop(id string) (stopped bool, _ error) {
 	return cutOff || len(using) == 0, nil
 }
 
-// Images returns the tasks with images that use an operation's volumes now, each with its job's version.
+// Images returns the tasks with images that will start again after an operation, each with its job's version.
 func (ts *Transfers) Images(id string) (map[*job.Task]*job.Version, error) {
 	run, err := ts.get(id)
 	if err != nil {
@@ -217,9 +217,11 @@ func (ts *Transfers) Images(id string) (map[*job.Task]*job.Version, error) {
 	}
 	images := map[*job.Task]*job.Version{}
 	for _, i := range ts.instancesOf(run) {
-		e := ts.cache.Jobs[i.Job]
-		for _, t := range e.TaskOf(i).WithImages() {
-			images[t] = e.VersionOf(i)
+		v := ts.cache.Jobs[i.Job].Current()
+		for _, t := range v.Spec.Task.WithImages() {
+			if !v.Spec.PullsEachRun(t) { // otherwise, only the run knows the digest
+				images[t] = v
+			}
 		}
 	}
 	return images, nil

@@ -28,15 +28,15 @@ func (p *Proxy) Handle(w http.ResponseWriter, r *http.Request, who auth.Principa
 		r.Body = nil
 	case r.Method == http.MethodPut:
 		// After a failed read, the server would reset the connection at once, and a client that still sends would miss why it was refused.
-		body := detached(r.Body)
+		body := detached(r.Body, maxFrame) // the response is short, so it leaves room for this buffer
 		defer body.interrupt(control, time.Second)
 		r.Body = body
 	case endpoint.MessageOrStream.IsStream(r):
-		body := detached(r.Body)
+		body := detached(r.Body, maxRead)
 		defer body.interrupt(control, 0) // a stream has no read deadline
 		r.Body = body
 	default:
-		r.Body = detached(r.Body)
+		r.Body = detached(r.Body, maxRead)
 	}
 	resp, err := p.Do(who, agent, r)
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 	// maxStreams is how many requests a tunnel carries at a time. Others wait. The master's ledger has room for fewer, so nobody can take all.
 	maxStreams = 1024
 	// requestMemory is the memory that a request uses on the master if its client doesn't read: the HTTP/2 window plus copy buffers.
-	requestMemory = endpoint.TunnelWindow + 64<<10
+	requestMemory = endpoint.TunnelWindow + 80<<10
 	// maxFrame is small enough that an HTTP/2 frame fits into one link frame.
 	maxFrame = 63 << 10
 	// A tunnel is pinged after quietTime without data, and closed if the reply takes that long, too.

@@ -11,6 +11,7 @@ import (
 // a tunnel stream open after its request has ended. The underlying read continues until the connection's read deadline.
 type detachedBody struct {
 	from   io.Reader
+	most   int
 	buffer []byte // an abandoned read must not write to the caller's buffer
 	// reading is a semaphore that is held during each underlying read. The interrupt method acquires it and never releases it.
 	reading chan struct{}
@@ -18,9 +19,10 @@ type detachedBody struct {
 	close   func()
 }
 
-func detached(from io.Reader) *detachedBody {
+// detached returns a body that reads at most this many bytes at a time.
+func detached(from io.Reader, most int) *detachedBody {
 	closed := make(chan struct{})
-	return &detachedBody{from: from, reading: make(chan struct{}, 1), closed: closed, close: sync.OnceFunc(func() { close(closed) })}
+	return &detachedBody{from: from, most: most, reading: make(chan struct{}, 1), closed: closed, close: sync.OnceFunc(func() { close(closed) })}
 }
 
 // Read implements io.Reader. Don't call it again after an error.
@@ -31,7 +33,7 @@ func (b *detachedBody) Read(p []byte) (int, error) {
 		return 0, http.ErrBodyReadAfterClose
 	}
 	if b.buffer == nil {
-		b.buffer = make([]byte, min(len(p), maxFrame))
+		b.buffer = make([]byte, min(len(p), b.most))
 	}
 	var n int
 	result := make(chan error, 1)

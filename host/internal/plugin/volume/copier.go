@@ -69,7 +69,7 @@ func (d *Driver) Export(ctx context.Context, r contract.ExportVolumeRequest, arc
 	}
 }
 
-// importPart makes a message just fit into gRPC's buffer of 1 MiB, which it clears for any message over 32 KiB.
+// importPart is the most data in a message. gRPC zeroes a 1 MiB buffer for every message over 32 KiB, so a message should fill it.
 const importPart = 1<<20 - 16
 
 // Import makes a volume from a tar archive.
