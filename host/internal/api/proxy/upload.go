@@ -22,7 +22,8 @@ type detachedBody struct {
 // detached returns a body that reads at most this many bytes at a time.
 func detached(from io.Reader, most int) *detachedBody {
 	closed := make(chan struct{})
-	return &detachedBody{from: from, most: most, reading: make(chan struct{}, 1), closed: closed, close: sync.OnceFunc(func() { close(closed) })}
+	closeOnce := sync.OnceFunc(func() { close(closed) })
+	return &detachedBody{from: from, most: most, reading: make(chan struct{}, 1), closed: closed, close: closeOnce}
 }
 
 // Read implements io.Reader. Don't call it again after an error.
