@@ -7,7 +7,43 @@ import (
 	"os"
 	"slices"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
+
+// removeSmall tries to remove a folder with few entries, and reports whether it did. Most containers leave such folders, and seizing and
+// moving them would take as long as removing them. It gives up at the first obstacle.
+func removeSmall(dir string) bool {
+	left := 64
+	var remove func(parent int, name string) bool
+	remove = func(parent int, name string) bool {
+		if left--; left < 0 {
+			return false
+		}
+		err := unix.Unlinkat(parent, name, 0)
+		if errors.Is(err, unix.EISDIR) {
+			err = unix.Unlinkat(parent, name, unix.AT_REMOVEDIR)
+		}
+		if !errors.Is(err, unix.ENOTEMPTY) {
+			return err == nil
+		}
+		how := unix.OpenHow{Flags: unix.O_DIRECTORY | unix.O_NOFOLLOW | unix.O_CLOEXEC}
+		if parent != unix.AT_FDCWD {
+			how.Resolve = unix.RESOLVE_NO_XDEV
+		}
+		folder, err := unix.Openat2(parent, name, &how)
+		if err != nil {
+			return false
+		}
+		defer unix.Close(folder) //nolint:errcheck // only read from
+		list := make([]byte, 2048)
+		size, _ := unix.ReadDirent(folder, list) // if entries are missing, the folder's removal fails
+		_, _, names := unix.ParseDirent(list[:max(size, 0)], -1, nil)
+		stays := func(name string) bool { return !remove(folder, name) }
+		return !slices.ContainsFunc(names, stays) && unix.Unlinkat(parent, name, unix.AT_REMOVEDIR) == nil
+	}
+	return remove(unix.AT_FDCWD, dir)
+}
 
 // maxAbove is how many of the folders above the current one emptyInPlace remembers.
 const maxAbove = 1 << 16

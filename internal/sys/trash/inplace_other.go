@@ -8,3 +8,5 @@ import (
 )
 
 func emptyInPlace(*os.Root, string) error { return errors.ErrUnsupported }
+
+func removeSmall(string) bool { return false }

@@ -55,6 +55,9 @@ func hasEntries(dir string) bool {
 }
 
 func remove(dir string) error {
+	if removeSmall(dir) {
+		return nil
+	}
 	parent, err := os.OpenRoot(filepath.Dir(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
