@@ -7,6 +7,7 @@ import (
 	"context"
 	"runtime"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cgroups/cgroups"
@@ -15,6 +16,7 @@ import (
 
 func main() {
 	runtime.GOMAXPROCS(1) // waking another thread takes longer than most steps of a call; system calls still run side by side
+	kernel.CalmMonitor()
 	memsize.ReturnWhenIdle()
 	memsize.Pace(context.Background(), memsize.Bursty, func() int64 { return 0 })
 	serve.Isolator("cgroups", version.Number(), cgroups.New,

@@ -14,7 +14,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"runtime"
 
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
+	"github.com/mezzo-cluster/mezzo/internal/sys/memsize"
 	"github.com/mezzo-cluster/mezzo/internal/version"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/filter"
 	"github.com/mezzo-cluster/mezzo/plugins/isolator-cluster/network"
@@ -32,6 +35,10 @@ func main() {
 	if len(os.Args) == 3 && os.Args[1] == "firewall" {
 		os.Exit(firewall(os.Args[2]))
 	}
+	runtime.GOMAXPROCS(1) // the kernel does most of the work, under one lock; system calls still run in parallel
+	kernel.CalmMonitor()
+	memsize.ReturnWhenIdle()
+	memsize.Pace(context.Background(), memsize.Bursty, func() int64 { return 0 })
 	serve.Isolator("cluster", version.Number(), network.New, serve.Abilities(isolator.CanConnectEarly),
 		serve.Doc("Connects containers to the network cluster: one encrypted network across all agents, in which teams are kept apart."))
 }

@@ -20,6 +20,7 @@ func main() {
 	resolver.Main()
 	runtime.GOMAXPROCS(1) // handing work to another thread usually costs more than doing it; system calls still run in parallel
 	kernel.Reserve()
+	kernel.CalmMonitor()
 	memsize.ReturnWhenIdle()
 	memsize.Pace(context.Background(), memsize.Bursty, func() int64 { return 0 })
 	serve.Isolator("linux", version.Mezzo(), linux.New, serve.Abilities(linux.Abilities...),

@@ -194,6 +194,7 @@ func RunAgent(ctx context.Context, o Options) (err error) {
 	}
 	defer func() { o.end(err) }()
 	kernel.Reserve()
+	kernel.CalmMonitor()
 	defer memsize.ReturnWhenIdle()()
 	if err := secure(ctx, tlsconfig.OfAgent(o.Settings.Agent), o.Log); err != nil {
 		return err
