@@ -129,6 +129,11 @@ func Do(path string, f func() error) error {
 	return inNamespace(func() error { return joinNamespace(path) }, f)
 }
 
+// Visit is like Do, for an open namespace.
+func Visit(namespace *os.File, f func() error) error {
+	return inNamespace(func() error { return unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET) }, f)
+}
+
 // joinNamespace moves the current thread into the network namespace at path. Use it only within inNamespace.
 func joinNamespace(path string) error {
 	file, err := os.Open(path)
@@ -145,6 +150,11 @@ func inNamespace(enter, f func() error) error {
 	go func() {
 		// If the thread can't return to its own namespace, it ends with this goroutine.
 		runtime.LockOSThread()
+		if unix.Gettid() == unix.Getpid() { // use another thread, because /proc shows the main thread's namespace for the whole process
+			defer runtime.UnlockOSThread()
+			result <- inNamespace(enter, f)
+			return
+		}
 		own, err := os.Open("/proc/thread-self/ns/net")
 		if err != nil {
 			runtime.UnlockOSThread()

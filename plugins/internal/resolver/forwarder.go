@@ -21,6 +21,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/jobproto"
 	"github.com/mezzo-cluster/mezzo/internal/encoding/jsonfile"
+	"github.com/mezzo-cluster/mezzo/internal/sys/kernel"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 )
@@ -43,6 +44,7 @@ func Main() {
 		return
 	}
 	_ = os.WriteFile("/proc/self/comm", []byte(forwarderName), 0) // this only sets the name that ps shows
+	kernel.CalmMonitor()
 	f := &forwarder{folder: os.Args[1], mastersFile: os.Args[2], served: map[string]*container{}, queries: map[string]*semaphore.Weighted{}}
 	ctx, stop := context.WithCancel(context.Background())
 	f.running.Go(func() { f.adopt(ctx) })
@@ -164,7 +166,7 @@ func (c *container) open() (err error) {
 		err = c.choose()
 	}
 	if err != nil {
-		return err
+		return fmt.Errorf("%w; does a DNS server listen on all addresses?", err)
 	}
 	return c.writeResolvConf()
 }
@@ -173,13 +175,17 @@ func (c *container) open() (err error) {
 // different address, even if they belong to different agents.
 func (c *container) choose() (err error) {
 	for range 3 {
-		n := rand.Uint32() //nolint:gosec // it's no secret
-		c.Address = netip.AddrFrom4([4]byte{127, 128 + byte(n%127), byte(n >> 8), byte(n >> 16)})
+		c.Address = randomAddress()
 		if err = c.sockets.listen(c.network, c.Address); err == nil {
 			return c.save(c.folder)
 		}
 	}
-	return fmt.Errorf("%w; does a DNS server listen on all addresses?", err)
+	return err
+}
+
+func randomAddress() netip.Addr {
+	n := rand.Uint32() //nolint:gosec // it's no secret
+	return netip.AddrFrom4([4]byte{127, 128 + byte(n%127), byte(n >> 8), byte(n >> 16)})
 }
 
 var nameserverLine = regexp.MustCompile(`(?m)^nameserver\b.*\n?`)
@@ -192,7 +198,12 @@ func (c *container) writeResolvConf() error {
 	if err != nil || text == string(old) {
 		return err
 	}
-	return os.WriteFile(file, []byte(text), 0o600) //nolint:gosec // the path is ours
+	out, err := os.OpenFile(file, os.O_WRONLY, 0) // with O_TRUNC, ext4 would write the file to the disk right away
+	if err != nil {
+		return err
+	}
+	_, err = out.WriteString(text)
+	return errors.Join(err, out.Truncate(int64(len(text))), out.Close())
 }
 
 func (c *container) close() {

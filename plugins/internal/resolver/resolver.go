@@ -72,7 +72,7 @@ type Record struct {
 	MachineServers bool `json:"machine_servers,omitempty"`
 	// MachineFiles is set if the container has no image.
 	MachineFiles bool `json:"machine_files"`
-	// Address is where the container sends its queries. It's chosen by the first forwarder that serves the container.
+	// Address is where the container sends its queries. If it isn't set, the first forwarder that serves the container chooses it.
 	Address netip.Addr `json:"address"`
 
 	request isolator.Resolver // not saved, so it's set only in the plugin's process
@@ -196,6 +196,8 @@ func (s *Service) Serve(ctx context.Context, id string, r *Record) {
 	var earlier Record // from an earlier launch attempt
 	if text, err := os.ReadFile(filepath.Join(folder, recordName)); err == nil && json.Unmarshal(text, &earlier) == nil {
 		r.Address = earlier.Address
+	} else if r.Joined { // its addresses are free, so the forwarder needn't try several and save the record again
+		r.Address = randomAddress()
 	}
 	err := r.save(folder)
 	if err == nil {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
+
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 )
 
 // dockerAddress is where Docker's resolver listens. Configurations for nginx and HAProxy often name it.
@@ -24,8 +26,9 @@ type sockets struct {
 
 func (s *sockets) listen(network *os.File, at netip.Addr) error {
 	address := netip.AddrPortFrom(at, 53).String()
-	return inNetwork(network, func() error {
+	listen := func() error {
 		var config net.ListenConfig
+		config.SetMultipathTCP(false) // DNS clients don't use it, and it takes a second socket
 		streams, err := config.Listen(context.Background(), "tcp4", address)
 		if err != nil {
 			return err
@@ -36,7 +39,11 @@ func (s *sockets) listen(network *os.File, at netip.Addr) error {
 		}
 		s.streams, s.packets = streams, packets
 		return nil
-	})
+	}
+	if network == nil {
+		return listen()
+	}
+	return netns.Visit(network, listen)
 }
 
 func (s *sockets) serve(h dns.Handler) {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	goruntime "runtime"
 	"strings"
 	"syscall"
 
@@ -16,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/container/initclient"
 	"github.com/mezzo-cluster/mezzo/internal/sys/proc"
+	"github.com/mezzo-cluster/mezzo/plugins/internal/netns"
 	"github.com/mezzo-cluster/mezzo/sdk/isolator"
 )
 
@@ -43,7 +43,7 @@ func (*system) MoveSocket(socket syscall.RawConn, c *initclient.Container, at is
 	}
 	defer namespace.Close() //nolint:errcheck // only read
 	var moved error
-	err = socket.Control(func(fd uintptr) { moved = inNetwork(namespace, func() error { return remakeSocket(int(fd)) }) })
+	err = socket.Control(func(fd uintptr) { moved = netns.Visit(namespace, func() error { return remakeSocket(int(fd)) }) })
 	return errors.Join(err, moved)
 }
 
@@ -57,32 +57,6 @@ func remakeSocket(fd int) error {
 		return err
 	}
 	return errors.Join(unix.Dup3(made, fd, unix.O_CLOEXEC), unix.Close(made))
-}
-
-// inNetwork calls f on a thread that is temporarily in a network namespace.
-func inNetwork(namespace *os.File, f func() error) error {
-	home, err := os.Open(ownNetwork)
-	if err != nil {
-		return err
-	}
-	defer home.Close() //nolint:errcheck // only read
-	done := make(chan error)
-	go func() {
-		goruntime.LockOSThread()
-		var err error
-		if unix.Gettid() == os.Getpid() {
-			err = inNetwork(namespace, f) // use another thread, because /proc shows the main thread's namespace for the whole process
-		} else if err = unix.Setns(int(namespace.Fd()), unix.CLONE_NEWNET); err == nil {
-			err = f()
-			if stuck := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); stuck != nil {
-				done <- stuck
-				return // the thread is still locked, so Go ends it instead of reusing it in the wrong namespace
-			}
-		}
-		goruntime.UnlockOSThread()
-		done <- err
-	}()
-	return <-done
 }
 
 // OpenNetwork allows ping for all users in a container's own network, as Docker does. With r.LowPorts, it also allows ports below 1024.
@@ -99,7 +73,7 @@ func (i *Isolator) OpenNetwork(_ context.Context, r isolator.OpenNetworkRequest)
 	if err := errors.Join(err1, err2); err != nil || os.SameFile(ours, theirs) {
 		return initclient.Final(err)
 	}
-	return initclient.Final(inNetwork(namespace, func() error {
+	return initclient.Final(netns.Visit(namespace, func() error {
 		err := replaceSysctl("ping_group_range", "1\t0", "0 2147483647")
 		if r.LowPorts {
 			err = errors.Join(err, replaceSysctl("ip_unprivileged_port_start", "1024", "0"))
