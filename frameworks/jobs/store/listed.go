@@ -80,6 +80,9 @@ func (s *Store) foundIfFirst(ctx context.Context, list List) error {
 // adjustToList adds the listed schedulers that answer. It also removes at most one member that is unlisted or has lost
 // its data. That member can be this scheduler, if it's unlisted.
 func (s *Store) adjustToList(ctx context.Context, list List) error {
+	if s.isAlone(list.Peers) {
+		return nil
+	}
 	applied := s.raft.AppliedIndex()
 	peers := s.survey(ctx, s.withMembers(list.Peers))
 	if err := s.admitAll(ctx, peers[:len(list.Peers)], applied); err != nil {
@@ -95,6 +98,13 @@ func (s *Store) adjustToList(ctx context.Context, list List) error {
 		}
 	}
 	return nil
+}
+
+// isAlone reports whether this scheduler is the only peer and the only member, so that a survey would only cost a TLS handshake.
+func (s *Store) isAlone(peers []string) bool {
+	own := s.options.Address
+	members := s.servers()
+	return slices.Equal(peers, []string{own}) && len(members) == 1 && members[0].Address == raftfix.Address(s.id, own)
 }
 
 func (s *Store) withMembers(addresses []string) []string {
