@@ -71,3 +71,27 @@ func TestMappedOverlay(t *testing.T) {
 		t.Errorf("got %q, %v, want an overlay", m.Type, err)
 	}
 }
+
+// A container's root has the usual mount points without a write, but they never hide the image's own files.
+func TestMountPoints(t *testing.T) {
+	t.Parallel()
+	s := open(t, t.TempDir())
+	i := mustPull(t, s, newHub(t).push("app:1", "sys"))
+	for destination, want := range map[string]bool{"/": true, "/models": false} {
+		root := t.TempDir()
+		m, err := s.Mount("container", destination, i, nil)
+		if err == nil {
+			err = unix.Mount(m.Source, root, m.Type, 0, strings.Join(m.Options[1:], ","))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = unix.Unmount(root, unix.MNT_DETACH) })
+		if _, err := os.Stat(root + "/mnt/mesos/sandbox"); (err == nil) != want {
+			t.Errorf("the sandbox's mount point in an image at %s: %v", destination, err)
+		}
+		if info, err := os.Stat(root + "/sys"); err != nil || info.IsDir() {
+			t.Errorf("the image's file /sys is hidden (error: %v)", err)
+		}
+	}
+}

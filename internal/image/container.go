@@ -71,7 +71,26 @@ func (s *Store) mount(container, destination string, i *Image, copyLayers func(C
 			return isolator.Mount{}, fmt.Errorf("make the container's files: %w", err)
 		}
 	}
+	if destination == "/" && s.mountPoints != "" && len(from) < maxOverlayLayers {
+		from = slices.Insert(from, 0, s.mountPoints)
+	}
 	return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: s.overlayOptions(from, own)}, nil
+}
+
+// maxOverlayLayers is the kernel's limit.
+const maxOverlayLayers = 500
+
+// makeMountPoints makes a layer with the folders that containers usually get mounts on, and returns its path. The layer goes below all
+// others, so the image's own files win. Without it, each container makes the folders that its image lacks. After an error, the path is empty.
+func makeMountPoints(store string) string {
+	layer := filepath.Join(store, "mountpoints")
+	for _, name := range []string{"", "dev", "proc", "sys", "mnt", "mnt/mesos", "mnt/mesos/sandbox"} {
+		folder := filepath.Join(layer, name)
+		if errors.Join(os.MkdirAll(folder, 0o755), os.Chmod(folder, 0o755)) != nil { //nolint:gosec // for every user in a container
+			return ""
+		}
+	}
+	return layer
 }
 
 // newView makes the folder for a container's view of an image. It discards the leftovers of an interrupted attempt.

@@ -193,11 +193,11 @@ func mustFail(t *testing.T, what string, err error, says ...string) {
 	}
 }
 
-// content returns the files that a container with the image sees.
+// content returns the files that a container sees in the image. It isn't the root, which would also have mount points.
 func content(t *testing.T, s *image.Store, i *image.Image) string {
 	t.Helper()
 	container := strings.ReplaceAll(t.Name(), "/", "-")
-	mount, err := s.Mount(container, "/", i, func(job image.CopyJob) error { return unpack.Copy(job.From, job.To) })
+	mount, err := s.Mount(container, "/image", i, func(job image.CopyJob) error { return unpack.Copy(job.From, job.To) })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +207,7 @@ func content(t *testing.T, s *image.Store, i *image.Image) string {
 		}
 	}()
 	root := t.TempDir()
-	if mount.Destination != "/" {
+	if mount.Destination != "/image" {
 		t.Fatalf("mount: %+v", mount)
 	}
 	flags := uintptr(0)

@@ -110,6 +110,7 @@ type Store struct {
 	choosing        sync.Mutex // held by usesOverlay
 	chosen, overlay bool
 	mapped          mappedOverlays
+	mountPoints     string // see makeMountPoints
 
 	mu     sync.Mutex
 	images map[string]*Image // by the request's key; their configurations stay on the disk
@@ -142,6 +143,9 @@ func New(c Config) (*Store, error) {
 	}
 	if _, err := s.usesOverlay(filepath.Join(c.Folder, stagingFolder)); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return nil, err
+	}
+	if runtime.GOOS == "linux" {
+		s.mountPoints = makeMountPoints(c.Folder)
 	}
 	if err := s.dropDamaged(); err != nil {
 		return nil, fmt.Errorf("look for damaged layers: %w", err)
