@@ -54,7 +54,17 @@ func (v veth) create(path string, mtu int) error {
 	if err := netlink.LinkAdd(pair); err != nil {
 		return fmt.Errorf("create veth %s: %w", v.name, err)
 	}
+	_ = v.startForwarding() // if this fails, the filter does it
 	return nil
+}
+
+// startForwarding saves the filter from writing to /proc/sys. Such a write spins while other launches hold the kernel's lock for interfaces.
+func (v veth) startForwarding() error {
+	const forwarding = 1 // IPV4_DEVCONF_FORWARDING
+	settings := nl.NewRtAttr(unix.IFLA_AF_SPEC, nil)
+	ipv4 := settings.AddRtAttr(unix.AF_INET, nil).AddRtAttr(unix.IFLA_INET_CONF|unix.NLA_F_NESTED, nil)
+	ipv4.AddRtAttr(forwarding, nl.Uint32Attr(1))
+	return askKernel(unix.RTM_SETLINK, nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(v.name)), settings)
 }
 
 // remove deletes the pair. It succeeds if the pair doesn't exist.
