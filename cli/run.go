@@ -92,6 +92,7 @@ type runFlags struct {
 	console                        console
 	wait, quiet                    bool
 	jobs                           jobLookup
+	ended                          func() // see jobtask.OneOff
 }
 
 func newRun(o *Options) *cobra.Command {
@@ -105,7 +106,7 @@ func newRun(o *Options) *cobra.Command {
 			return cobra.MinimumNArgs(1)(cmd, a)
 		}), Example: runExample,
 		RunE: o.Connected(func(cmd *cobra.Command, c *client.Client, a []string) error {
-			job, err := f.job(a, o.ownName(cmd.Context()))
+			job, err := f.job(a, o.nameFrom(cmd.Context(), c.Identity))
 			if err != nil {
 				return UsageError{err}
 			}

@@ -56,7 +56,7 @@ func (f *runFlags) runOnce(ctx context.Context, job client.Job, gang *jobtask.Ga
 	if err != nil {
 		return nil, err
 	}
-	request := jobtask.OneOff{Task: job.Task, Uploads: f.uploads, Gang: gang, Wait: f.wait, Quiet: f.quiet}
+	request := jobtask.OneOff{Task: job.Task, Uploads: f.uploads, Gang: gang, Wait: f.wait, Quiet: f.quiet, Ended: f.ended}
 	for _, c := range job.Constraints {
 		request.Constraints = append(request.Constraints, jobtask.Constraint(c))
 	}

@@ -43,6 +43,7 @@ type taskRun struct {
 	started   map[string]bool // by task
 	killed    []string        // the names of the tasks that were killed
 	done      chan struct{}   // closed when the task has ended
+	ending    sync.Once
 	away      sync.Once
 	nextNote  time.Duration // how long to wait for resources before the next message
 }
@@ -54,7 +55,7 @@ func (r *taskRun) run(ctx context.Context, f *runFlags, job client.Job) error {
 	if err := r.checkRoom(ctx, job); err != nil {
 		return err
 	}
-	r.job = job
+	r.job, f.ended = job, r.end
 	launch, err := r.choose(f, r.asJob(func(ctx context.Context, started jobtask.Started) (*mesos.TaskStatus, error) {
 		return f.runOnce(ctx, job, nil, started)
 	}), r.asFramework)
@@ -84,7 +85,7 @@ func (r *taskRun) supervise(ctx context.Context, launch launcher) error {
 	rest, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer cancel(nil)
 	status, err := launch(ctx, rest)
-	close(r.done)
+	r.end()
 	if leader.IsAway(err) {
 		cancel(errNoMaster)
 	} else if status.GetState() == mesos.TaskState_TASK_LOST {
@@ -97,6 +98,9 @@ func (r *taskRun) supervise(ctx context.Context, launch launcher) error {
 	}
 	return r.conclude(status, err)
 }
+
+// end has the rest of the output copied. It's idempotent.
+func (r *taskRun) end() { r.ending.Do(func() { close(r.done) }) }
 
 // conclude reports how the run has ended, and returns the error with the exit code.
 func (r *taskRun) conclude(status *mesos.TaskStatus, err error) error {

@@ -44,9 +44,12 @@ func (o *Options) identity(ctx context.Context) (client.Identity, error) {
 
 // ownName returns the principal that the master knows the user as. If it can't find out, it returns --principal, and leaves
 // errors to the command's next request.
-func (o *Options) ownName(ctx context.Context) string {
+func (o *Options) ownName(ctx context.Context) string { return o.nameFrom(ctx, o.identity) }
+
+// nameFrom is like ownName, for a command that has a client already. That saves a connection.
+func (o *Options) nameFrom(ctx context.Context, identity func(context.Context) (client.Identity, error)) string {
 	if _, saved, _ := o.Logins.Saved(); saved || o.Login.Principal+o.Login.TokenFile+o.Login.CertFile != "" {
-		if who, err := o.identity(ctx); err == nil && who.Principal != "" {
+		if who, err := identity(ctx); err == nil && who.Principal != "" {
 			return who.Principal
 		}
 	}

@@ -26,6 +26,8 @@ type OneOff struct {
 	Gang *Gang
 	// Wait means to wait even if the cluster is too small, and Quiet not to say why the job waits.
 	Wait, Quiet bool
+	// Ended is called when the command has ended, before its job is removed. It may be nil.
+	Ended func()
 }
 
 // Constraint is an attribute and its value.

@@ -39,7 +39,10 @@ func (l Login) trust() *tls.Config {
 	if l.scheme() == "http" {
 		return nil
 	}
-	c := &tls.Config{MinVersion: tls.VersionTLS12}
+	// These are Go's default curves. If they aren't listed, each handshake also makes a P-384 key, which our servers never use.
+	c := &tls.Config{MinVersion: tls.VersionTLS12, CurvePreferences: []tls.CurveID{
+		tls.X25519MLKEM768, tls.SecP256r1MLKEM768, tls.SecP384r1MLKEM1024, tls.CurveP384, tls.CurveP521, tls.X25519, tls.CurveP256,
+	}}
 	if l.CA != "" {
 		c.RootCAs = x509.NewCertPool()
 		c.RootCAs.AppendCertsFromPEM([]byte(l.CA)) // ignoring a failure is safe: an empty pool trusts no server

@@ -7,8 +7,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/mezzo-cluster/mezzo/frameworks/jobs/job"
+	"github.com/mezzo-cluster/mezzo/internal/server/admit"
 	"github.com/mezzo-cluster/mezzo/internal/server/remoteauth"
 	"github.com/mezzo-cluster/mezzo/sdk/authorizer"
 )
@@ -133,6 +135,22 @@ func (t *Team) Job(ctx context.Context, name string) (*job.Job, *job.State, erro
 		_ = t.refuse(ctx, "VIEW_JOB", jobID(name), "view "+jobID(name), seen[0])
 	}
 	return nil, nil, err
+}
+
+// NextJob is like Job, but first waits until any of the team's jobs or instances changes, for at most the given time.
+func (t *Team) NextJob(ctx context.Context, name string, wait time.Duration) (*job.Job, *job.State, error) {
+	j, state, err := t.Job(ctx, name)
+	if err != nil || wait <= 0 {
+		return j, state, err
+	}
+	admit.From(ctx).Pause()
+	waiting, stop := context.WithTimeout(ctx, wait)
+	defer stop()
+	t.team.Store.AwaitChange(waiting, t.team.Name, state)
+	if err := admit.From(ctx).Resume(admit.Reads); err != nil {
+		return nil, nil, err
+	}
+	return t.Job(ctx, name)
 }
 
 // storedOrNot returns the authorization object for an operation on the named job. j is nil if the job doesn't exist.

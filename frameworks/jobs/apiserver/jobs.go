@@ -225,7 +225,8 @@ func list(t *access.Team, r *http.Request) (any, error) {
 }
 
 func status(t *access.Team, r *http.Request) (any, error) {
-	j, state, err := t.Job(r.Context(), r.PathValue("name"))
+	wait := min(job.Duration(r.URL.Query().Get("wait")).Value(), time.Second)
+	j, state, err := t.NextJob(r.Context(), r.PathValue("name"), wait)
 	if err != nil {
 		return nil, err
 	}

@@ -38,6 +38,7 @@ type oneOff struct {
 	// secrets has the values of the job's own secrets.
 	secrets     map[string][]byte
 	wait, quiet bool
+	ended       func() // may be nil
 }
 
 func (o oneOff) start(ctx context.Context) error {
@@ -60,6 +61,9 @@ func (o oneOff) finish(ctx context.Context, started jobtask.Started) (*mesos.Tas
 	status, err := o.follow(ctx, started)
 	if isDetached(ctx) {
 		return nil, cmp.Or(o.post(ctx, "/v1/detach/"+url.PathEscape(o.spec.Name), nil), jobtask.ErrDetached)
+	}
+	if err == nil && o.ended != nil {
+		o.ended()
 	}
 	if failed := o.post(ctx, "/v1/jobs", job.Submission{Stop: []string{o.spec.Name}, Purge: true}); failed != nil {
 		warn("warning: remove the job %s: %v; the scheduler does that later", o.spec.Name, failed)
@@ -143,12 +147,16 @@ func lastStatus(s api.Status, id string) *mesos.TaskStatus {
 	return status
 }
 
+// eagerTime is how long await has the scheduler answer as soon as anything changes. On a busy cluster, that takes many requests.
+const eagerTime = 250 * time.Millisecond
+
 // await polls the job's status until done returns true. In the meantime, it prints why the job is waiting. It keeps
 // polling while the schedulers are down, because tasks keep running without them.
 func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Status, error) {
-	said := ""
+	said, query := "", ""
 	for began := time.Now(); ; {
-		s, err := o.app.statusOf(ctx, o.spec.Name)
+		var s api.Status
+		err := o.app.client.Get(ctx, "/v1/jobs/"+url.PathEscape(o.spec.Name)+query, &s)
 		answer, answered := errors.AsType[*leader.StatusError](err)
 		refused := answered && answer.Status < http.StatusInternalServerError && answer.Status != http.StatusTooManyRequests
 		if err != nil && ctx.Err() != nil {
@@ -166,6 +174,11 @@ func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Stat
 			said = s.Waiting
 		}
 		pause := min(5*time.Millisecond+time.Since(began)/8, 250*time.Millisecond) // so that polling adds little to the wait
+		query = ""
+		if err == nil && time.Since(began) < eagerTime {
+			query = "?wait=" + pause.Round(time.Millisecond).String()
+			continue
+		}
 		if err := backoff.Sleep(ctx, pause); err != nil {
 			return s, err
 		}

@@ -13,7 +13,7 @@ import (
 
 // RunOnce runs a task as a one-off job; see jobtask.Runner. If the user has no team, the error is jobtask.ErrNoTeam.
 func (s Session) RunOnce(ctx context.Context, request jobtask.OneOff, started jobtask.Started) (*mesos.TaskStatus, error) {
-	o := oneOff{app: s.app, wait: request.Wait, quiet: request.Quiet}
+	o := oneOff{app: s.app, wait: request.Wait, quiet: request.Quiet, ended: request.Ended}
 	o.spec, o.secrets = runSpec(request)
 	if err := o.spec.Normalize(); err != nil {
 		return nil, err

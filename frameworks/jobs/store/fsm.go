@@ -3,6 +3,7 @@ package store
 import (
 	"bufio"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -121,6 +122,17 @@ func newFSM() *fsm {
 func (f *fsm) State(team string) (*job.State, <-chan struct{}) {
 	c := f.current.Load()
 	return c.state(team), c.outdated
+}
+
+// AwaitChange returns when a team's state is no longer the given one, or ctx has ended.
+func (f *fsm) AwaitChange(ctx context.Context, team string, known *job.State) {
+	for now, outdated := f.State(team); now == known; now, outdated = f.State(team) {
+		select {
+		case <-outdated:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // States returns the states of all teams that have ever stored something, by their names. Callers must not modify the map.
