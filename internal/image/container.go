@@ -81,7 +81,7 @@ func (s *Store) mount(container, destination string, i *Image, copyLayers func(C
 const maxOverlayLayers = 500
 
 // makeMountPoints makes a layer with the folders that containers usually get mounts on, and returns its path. The layer goes below all
-// others, so the image's own files win. Without it, each container makes the folders that its image lacks. After an error, the path is empty.
+// others, so the image's own files win. Without it, each container makes the folders that its image lacks. An error leaves the path empty.
 func makeMountPoints(store string) string {
 	layer := filepath.Join(store, "mountpoints")
 	for _, name := range []string{"", "dev", "proc", "sys", "mnt", "mnt/mesos", "mnt/mesos/sandbox"} {

@@ -193,7 +193,7 @@ func mustFail(t *testing.T, what string, err error, says ...string) {
 	}
 }
 
-// content returns the files that a container sees in the image. It isn't the root, which would also have mount points.
+// content returns the files that a container sees in an image. A root filesystem would also have mount points.
 func content(t *testing.T, s *image.Store, i *image.Image) string {
 	t.Helper()
 	container := strings.ReplaceAll(t.Name(), "/", "-")

@@ -85,7 +85,7 @@ var jobRoutes = []route{
 		query: []parameter{
 			{name: "brief", goType: "string", doc: "If it's present, with any value, the answer leaves out the instances and earlier runs."},
 			{name: "pull", goType: "string", doc: "If it's present, with any value, the scheduler asks the agents for pull_progress."},
-			{name: "wait", goType: "string", doc: "A duration of up to 1s. The answer comes after that time, or as soon as any of the team's jobs changes."},
+			{name: "wait", goType: "string", doc: "How long to wait for a change in any of the team's jobs, up to 1s."},
 		},
 	},
 	{pattern: "GET /v1/history/{name...}", id: "getHistory", summary: "List a job's versions, and what each has changed", response: "[]api.Revision"},

@@ -58,7 +58,7 @@ func (v veth) create(path string, mtu int) error {
 	return nil
 }
 
-// startForwarding saves the filter from writing to /proc/sys. Such a write spins while other launches hold the kernel's lock for interfaces.
+// startForwarding saves the filter a write to /proc/sys, which spins while other launches hold the kernel's lock for interfaces.
 func (v veth) startForwarding() error {
 	const forwarding = 1 // IPV4_DEVCONF_FORWARDING
 	settings := nl.NewRtAttr(unix.IFLA_AF_SPEC, nil)
