@@ -99,7 +99,7 @@ func (r *taskRun) supervise(ctx context.Context, launch launcher) error {
 	return r.conclude(status, err)
 }
 
-// end has the rest of the output copied. It's idempotent.
+// end tells the copiers that the task has ended. It's idempotent.
 func (r *taskRun) end() { r.ending.Do(func() { close(r.done) }) }
 
 // conclude reports how the run has ended, and returns the error with the exit code.

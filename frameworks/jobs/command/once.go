@@ -147,7 +147,7 @@ func lastStatus(s api.Status, id string) *mesos.TaskStatus {
 	return status
 }
 
-// eagerTime is how long await has the scheduler answer as soon as anything changes. On a busy cluster, that takes many requests.
+// eagerTime is how long await uses long polls. On a busy cluster, that takes many requests.
 const eagerTime = 250 * time.Millisecond
 
 // await polls the job's status until done returns true. In the meantime, it prints why the job is waiting. It keeps
@@ -177,7 +177,7 @@ func (o oneOff) await(ctx context.Context, done func(api.Status) bool) (api.Stat
 		query = ""
 		if err == nil && time.Since(began) < eagerTime {
 			query = "?wait=" + pause.Round(time.Millisecond).String()
-			continue
+			pause /= 8 // the answer can come at once, if the team is busy or the scheduler is older
 		}
 		if err := backoff.Sleep(ctx, pause); err != nil {
 			return s, err

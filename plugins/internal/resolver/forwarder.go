@@ -166,7 +166,7 @@ func (c *container) open() (err error) {
 		err = c.choose()
 	}
 	if err != nil {
-		return fmt.Errorf("%w; does a DNS server listen on all addresses?", err)
+		return err
 	}
 	return c.writeResolvConf()
 }

@@ -196,7 +196,7 @@ func (s *Service) Serve(ctx context.Context, id string, r *Record) {
 	var earlier Record // from an earlier launch attempt
 	if text, err := os.ReadFile(filepath.Join(folder, recordName)); err == nil && json.Unmarshal(text, &earlier) == nil {
 		r.Address = earlier.Address
-	} else if r.Joined { // its addresses are free, so the forwarder needn't try several and save the record again
+	} else if r.Joined { // such a network has few listeners, so a random address is almost always free
 		r.Address = randomAddress()
 	}
 	err := r.save(folder)

@@ -5,9 +5,11 @@ package resolver
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"os"
+	"syscall"
 
 	"github.com/miekg/dns"
 	"golang.org/x/net/netutil"
@@ -24,7 +26,7 @@ type sockets struct {
 	streams net.Listener
 }
 
-func (s *sockets) listen(network *os.File, at netip.Addr) error {
+func (s *sockets) listen(network *os.File, at netip.Addr) (err error) {
 	address := netip.AddrPortFrom(at, 53).String()
 	listen := func() error {
 		var config net.ListenConfig
@@ -41,9 +43,14 @@ func (s *sockets) listen(network *os.File, at netip.Addr) error {
 		return nil
 	}
 	if network == nil {
-		return listen()
+		err = listen()
+	} else {
+		err = netns.Visit(network, listen)
 	}
-	return netns.Visit(network, listen)
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return fmt.Errorf("%w; does a DNS server listen on all addresses?", err)
+	}
+	return err
 }
 
 func (s *sockets) serve(h dns.Handler) {
