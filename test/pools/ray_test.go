@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/mezzo-cluster/mezzo/test/cluster"
@@ -153,6 +154,17 @@ func TestRayBorrows(t *testing.T) {
 		eventually "workers 'not w'"
 		ray list nodes --detail | grep state_message`,
 		`^result A B$`, `^b ran 1 time$`, `state_message: .*SIGTERM; draining`)
+}
+
+// If a driver has asked for resources, Ray's autoscaler keeps the worker that runs, and withdraws the one that waits for room.
+func TestRayKeepsRunningWorker(t *testing.T) {
+	t.Parallel()
+	python := filepath.Join(installed(t, "pools"), "bin/python3")
+	cmd := exec.CommandContext(t.Context(), python, "-B", "testdata/pools/ray_plan.py")
+	cmd.Env = append(cmd.Environ(), "PYTHONPATH=../../sdk/python")
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "gives up waiting\n") {
+		t.Errorf("want only the waiting worker given up, got %s (%v)", out, err)
+	}
 }
 
 // Ray tasks can use a worker's GPU. When Ray's head node restarts, it stops the old workers. Stopping the head stops all workers too.

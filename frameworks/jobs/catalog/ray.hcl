@@ -105,12 +105,11 @@ job "ray/head" {
     files      = python_modules("ray")
 
     env = {
-      RAY_enable_autoscaler_v2                   = "1"
-      RAY_CLOUD_INSTANCE_ID                      = "head"
-      RAY_NODE_TYPE_NAME                         = "head"
-      RAY_GRACEFUL_SHUTDOWN_DRAIN_TIMEOUT_S      = "0"
-      RAY_AUTOSCALER_PENDING_NODE_IDLE_TIMEOUT_S = "5"
-      AUTOSCALER_UPDATE_INTERVAL_S               = "2"
+      RAY_enable_autoscaler_v2              = "1"
+      RAY_CLOUD_INSTANCE_ID                 = "head"
+      RAY_NODE_TYPE_NAME                    = "head"
+      RAY_GRACEFUL_SHUTDOWN_DRAIN_TIMEOUT_S = "0"
+      AUTOSCALER_UPDATE_INTERVAL_S          = "1"
     }
 
     command = <<-END

@@ -29,6 +29,10 @@ _MB = 1 << 20
 _OBJECT_STORE_SHARE = 0.3
 # How many seconds a worker that has failed to start keeps its place, so that the next attempt doesn't follow at once.
 _RETRY_DELAY = 30
+# The autoscaler plans work on the node whose resources it would use best on average. A node that has joined has more
+# kinds of resources, such as its address, so a worker that still waits for room would always win. The autoscaler would
+# then return a running worker to keep the waiting one. Only workers that haven't joined have these, so they come last.
+_UNJOINED = {f"mezzo-unjoined-{n}": 1 for n in range(4)}
 
 
 class MezzoNodeProvider(NodeProvider):
@@ -60,7 +64,9 @@ class MezzoNodeProvider(NodeProvider):
             elif worker.state is not State.STOPPING:
                 self.terminate_node(worker.id)
         self._listed = listed
-        self._workers.mark_idle({node.instance_id for node in nodes if node.status == NodeStatus.IDLE} & set(listed))
+        idle = {node.instance_id for node in nodes if node.status == NodeStatus.IDLE} & set(listed)
+        if idle != {worker.id for worker in listed.values() if worker.idle}:
+            self._workers.mark_idle(idle)
         return [name for name in ("head", *listed) if tag_filters.items() <= self.node_tags(name).items()]
 
     def node_tags(self, node_id: str) -> dict[str, str]:
@@ -129,7 +135,7 @@ def _config(options: argparse.Namespace, address: str) -> dict[str, Any]:
     memory, store = _memory(options.mem)
     cpus = max(1, int(options.cpus))  # Ray counts whole CPUs
     worker = {
-        "resources": {"CPU": cpus, "GPU": options.gpus, "memory": memory, "object_store_memory": store},
+        "resources": {"CPU": cpus, "GPU": options.gpus, "memory": memory, "object_store_memory": store, **_UNJOINED},
         "node_config": {"HEAD": address, "CPUS": str(cpus), "MEMORY": str(memory), "OBJECT_STORE": str(store)},
         "min_workers": 0,
         "max_workers": options.max_workers,
@@ -185,6 +191,9 @@ def main() -> None:
         "object-store-memory": store,
         "autoscaling-config": config,
     }
+    # The seconds until a worker that hasn't joined is withdrawn, once no task needs it. A pool that returns idle workers
+    # quickly shouldn't start one that would be idle.
+    os.environ.setdefault("RAY_AUTOSCALER_PENDING_NODE_IDLE_TIMEOUT_S", str(min(5, int(options.idle_timeout / 10))))
     os.execvp("ray", ["ray", "start", "--head", "--block", *(f"--{name}={value}" for name, value in flags.items())])
 
 

@@ -124,7 +124,8 @@ class Autoscaler:
             self._tend(worker, has_node=worker.id in nodes)
         fields = ",".join(name + ":|" for name in QUEUE_FIELDS)
         self._scale(nodes_needed(slurm("squeue", "--noheader", "--states=PENDING", "--Format", fields), self.pool))
-        self.workers.mark_idle(self._in(Phase.IDLE))
+        if (idle := set(self._in(Phase.IDLE))) != {w.id for w in workers if w.idle}:
+            self.workers.mark_idle(idle)
         late = [id for id in self._in(Phase.WAITING) if self._age(id) > LAUNCH_LAG]
         causes = [f"{w.id} waits: {w.message}" for w in workers if w.id in late and w.message]
         self.explain(self.failure if time.monotonic() < self.paused_until else next(iter(causes), SPARE))
