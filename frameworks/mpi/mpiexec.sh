@@ -35,7 +35,8 @@ case $("$mpiexec" --version 2>&1) in
 		--leave-session-attached --host "$hosts" --map-by slot --bind-to none --allow-run-as-root
 	# Bridges for containers have the same address on every machine, so a rank would connect to itself. Open MPI takes these names as
 	# prefixes. It refuses to run if the user or the site has also listed interfaces to include.
-	if ! { env; ompi_info --parsable --level 9 --param btl tcp 2>/dev/null; } |
+	# A single node needs no list, and ompi_info is slow.
+	if [ "$hosts" != "${hosts%,*}" ] && ! { env; ompi_info --parsable --level 9 --param btl tcp 2>/dev/null; } |
 		grep -Eq '^OMPI_MCA_btl_tcp_if_(in|ex)clude=|:btl_tcp_if_(in|ex)clude:source:[^d]'; then
 		set -- "$@" --mca btl_tcp_if_exclude lo,docker,br-,virbr,mezzo,cni,veth,mzc
 	fi
