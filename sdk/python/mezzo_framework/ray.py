@@ -31,7 +31,8 @@ _OBJECT_STORE_SHARE = 0.3
 _RETRY_DELAY = 30
 # The autoscaler plans work on the node whose resources it would use best on average. A node that has joined has more
 # kinds of resources, such as its address, so a worker that still waits for room would always win. The autoscaler would
-# then return a running worker to keep the waiting one. Only workers that haven't joined have these, so they come last.
+# then return a running worker to keep the waiting one. Only workers that haven't joined have these placeholder resources,
+# so they come last.
 _UNJOINED = {f"mezzo-unjoined-{n}": 1 for n in range(4)}
 
 
