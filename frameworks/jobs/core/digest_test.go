@@ -173,3 +173,20 @@ func TestLookups(t *testing.T) {
 		})
 	}
 }
+
+// A pull before a move goes only to the move's target, and doesn't outlast the master, which may have lost its task.
+func TestPullOnOneAgent(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, "a", "b")
+	w.registry = registry{stalled: []string{"a1"}, digests: map[string]string{"a0": oldImage}}
+	w.pass(1)
+	v := &job.Version{Spec: w.parse(`job "web" { task { image = "app" } }`).Jobs[0]}
+	var got []pull.Answer
+	w.Queue.Pulls.PullOn("a1", v, &v.Spec.Task, func(a pull.Answer) { got = append(got, a) })
+	if w.pass(10); len(got) > 0 || len(w.tasks) != 1 {
+		t.Fatalf("while its agent pulls, the answers are %v, and there are %d tasks", got, len(w.tasks))
+	}
+	if w.Disconnected(); !slices.Equal(got, []pull.Answer{{}}) {
+		t.Errorf("without the master, the answers are %v", got)
+	}
+}

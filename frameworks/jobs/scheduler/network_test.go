@@ -1,6 +1,7 @@
 package scheduler
 
 import (
+	"maps"
 	"net"
 	"net/netip"
 	"strings"
@@ -46,6 +47,19 @@ func TestMachineOfAnInstanceWithoutPortsIsProbed(t *testing.T) {
 	must(t, p.try(t.Context(), b))
 	must(t, agent.Close())
 	must(t, p.try(t.Context(), b))
+}
+
+func TestInstancesShareTheProbeOfTheirMachine(t *testing.T) {
+	t.Parallel()
+	tries, count := machineTries{}, map[string]int{}
+	for _, b := range []*probe{
+		{address: "a", ofMachine: true}, {address: "a", ofMachine: true}, {address: "b", ofMachine: true}, {address: "c"}, {address: "c"},
+	} {
+		must(t, tries.share(b, func() error { count[b.address]++; return nil })())
+	}
+	if want := map[string]int{"a": 1, "b": 1, "c": 2}; !maps.Equal(count, want) {
+		t.Errorf("the attempts are %v, want %v", count, want)
+	}
 }
 
 // A port's `listen` setting changes the PORT variables. Its `to` setting doesn't, because Marathon apps expect these
