@@ -12,24 +12,18 @@ import (
 	"strings"
 
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	mesos "github.com/mezzo-cluster/mezzo/sdk/mesos/v1"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/agent"
 )
 
 // sandboxMount is the default path of the sandbox inside a task with an image. An agent can change it with sandbox_directory.
 const sandboxMount = "/mnt/mesos/sandbox"
 
-// listed is a file in the agent's listing of a folder. Mode is in ls format, such as drwxr-xr-x.
-type listed struct{ Path, Mode string }
-
-func (l listed) is(kind string) bool { return strings.HasPrefix(l.Mode, kind) }
-
-func (l listed) permissions() (bits int64) {
-	for _, c := range l.Mode[min(1, len(l.Mode)):] {
-		if bits <<= 1; c != '-' {
-			bits |= 1
-		}
-	}
-	return bits
-}
+// These are parts of a file's mode, as agents report it on all systems.
+const (
+	modeType, modeFolder, modeRegular, modeLink = 0o170000, 0o040000, 0o100000, 0o120000
+	modePermissions                             = 0o777
+)
 
 // Download is like Container.Download, but the agent reads the files, so it works even if the task has ended or has no
 // tar program. The from argument is a path relative to the sandbox. Agents don't report symlink targets, so a link to a
@@ -65,13 +59,13 @@ type sandboxPacker struct {
 	leftOut func(link string)
 }
 
-func (p sandboxPacker) query(name string) string {
-	return "?path=" + url.QueryEscape(p.dir+path.Join("/", p.folder, name))
-}
+func (p sandboxPacker) pathOf(name string) string { return p.dir + path.Join("/", p.folder, name) }
 
-func (p sandboxPacker) list(ctx context.Context, name string) (files []listed, err error) {
-	err = p.client.GetJSON(ctx, AgentOf(p.task), "/files/browse"+p.query(name), &files)
-	return files, p.describe(name, err)
+// list uses protobuf, because JSON can't carry a name that isn't UTF-8.
+func (p sandboxPacker) list(ctx context.Context, name string) ([]*mesos.FileInfo, error) {
+	call := &agent.Call{Type: agent.Call_LIST_FILES.Enum(), ListFiles: &agent.Call_ListFiles{Path: new(p.pathOf(name))}}
+	answer, err := p.client.agentCall(ctx, AgentOf(p.task), call)
+	return answer.GetListFiles().GetFileInfos(), p.describe(name, err)
 }
 
 func (p sandboxPacker) describe(name string, err error) error {
@@ -83,29 +77,30 @@ func (p sandboxPacker) describe(name string, err error) error {
 }
 
 // find looks up the archive's top-level file or folder.
-func (p sandboxPacker) find(ctx context.Context, name string) (listed, error) {
+func (p sandboxPacker) find(ctx context.Context, name string) (*mesos.FileInfo, error) {
 	if name == "." {
-		return listed{Mode: "drwxr-xr-x"}, nil
+		return &mesos.FileInfo{Mode: new(uint32(modeFolder | 0o755))}, nil
 	}
 	files, err := p.list(ctx, ".")
 	if err != nil {
-		return listed{}, err
+		return nil, err
 	}
-	at := slices.IndexFunc(files, func(f listed) bool { return path.Base(f.Path) == name })
+	at := slices.IndexFunc(files, func(f *mesos.FileInfo) bool { return path.Base(f.GetPath()) == name })
 	if at < 0 {
-		return listed{}, fmt.Errorf("task %s has no file %s in its sandbox", p.task.GetTaskId().GetValue(), path.Join(p.folder, name))
+		return nil, fmt.Errorf("task %s has no file %s in its sandbox", p.task.GetTaskId().GetValue(), path.Join(p.folder, name))
 	}
 	return files[at], nil
 }
 
 // pack adds a file or folder to the archive. It leaves out devices, pipes and sockets.
-func (p sandboxPacker) pack(ctx context.Context, name string, f listed) error {
-	switch {
-	case f.is("d"):
-		return p.packFolder(ctx, name, f)
-	case f.is("-"):
-		return p.describe(name, p.packFile(ctx, name, f.permissions()))
-	case f.is("l"):
+func (p sandboxPacker) pack(ctx context.Context, name string, f *mesos.FileInfo) error {
+	permissions := int64(f.GetMode() & modePermissions)
+	switch f.GetMode() & modeType {
+	case modeFolder:
+		return p.packFolder(ctx, name, permissions)
+	case modeRegular:
+		return p.describe(name, p.packFile(ctx, name, permissions))
+	case modeLink:
 		err := p.packFile(ctx, name, 0o644)
 		if !leader.IsStatus(err, http.StatusNotFound) && !leader.IsStatus(err, http.StatusBadRequest) { // 400 means a link to a folder
 			return err
@@ -115,16 +110,16 @@ func (p sandboxPacker) pack(ctx context.Context, name string, f listed) error {
 	return nil
 }
 
-func (p sandboxPacker) packFolder(ctx context.Context, name string, folder listed) error {
+func (p sandboxPacker) packFolder(ctx context.Context, name string, mode int64) error {
 	files, err := p.list(ctx, name)
 	if err != nil {
 		return err
 	}
-	if err := p.archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name, Mode: folder.permissions()}); err != nil {
+	if err := p.archive.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: name, Mode: mode}); err != nil {
 		return err
 	}
 	for _, f := range files {
-		if err := p.pack(ctx, path.Join(name, path.Base(f.Path)), f); err != nil {
+		if err := p.pack(ctx, path.Join(name, path.Base(f.GetPath())), f); err != nil {
 			return err
 		}
 	}
@@ -133,7 +128,8 @@ func (p sandboxPacker) packFolder(ctx context.Context, name string, folder liste
 
 func (p sandboxPacker) packFile(ctx context.Context, name string, mode int64) error {
 	resp, err := p.client.sendAgent(ctx, AgentOf(p.task), leader.Request{
-		Method: http.MethodGet, Path: "/files/download" + p.query(name), Header: http.Header{"Accept-Encoding": {"identity"}}, // to get the size
+		Method: http.MethodGet, Path: "/files/download?path=" + url.QueryEscape(p.pathOf(name)),
+		Header: http.Header{"Accept-Encoding": {"identity"}}, // to get the size
 	})
 	if err != nil {
 		return err

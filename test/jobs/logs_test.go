@@ -42,7 +42,7 @@ func TestLogsOutliveTheMastersAndTheAgentsMemory(t *testing.T) {
 	t.Parallel()
 	c, u := logSite(t, cluster.Site{})
 	says(t, u.run("lab/sum", `type = "batch";  count = 12;  task {
-		command = "echo out $MEZZO_INDEX; echo err >&2; mkdir -p res/deep; echo $MEZZO_INDEX >res/deep/n; chmod 750 res/deep/n; ln -s deep/n res/near; ln -s /etc/passwd res/far"
+		command = "echo out $MEZZO_INDEX; echo err >&2; mkdir -p res/deep; echo $MEZZO_INDEX >res/deep/n; chmod 750 res/deep/n; ln -s deep/n res/near; ln -s /etc/passwd res/far; echo 1 >res/$(printf 'caf\\351')"
 	}`), 0)
 	says(t, u.run("lab/steps", `type = "batch";  task "first" {
 		lifecycle = "init"
@@ -80,6 +80,9 @@ func TestLogsOutliveTheMastersAndTheAgentsMemory(t *testing.T) {
 		if got, _ := os.ReadFile(filepath.Join(to, name)); string(got) != want {
 			t.Errorf("%s has %q, want %q", name, got, want)
 		}
+	}
+	if got, err := os.ReadFile(to + "/res/caf\xe9"); string(got) != "1\n" {
+		t.Errorf("the file whose name isn't UTF-8 has %q: %v", got, err)
 	}
 	if info, err := os.Stat(to + "/res/deep/n"); err != nil || info.Mode().Perm() != 0o750 {
 		t.Errorf("the copy is %v, %v", info, err)
