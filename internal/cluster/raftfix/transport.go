@@ -113,3 +113,9 @@ func skipCovered(req *raft.AppendEntriesRequest, snapshot uint64) {
 		req.Entries = slices.DeleteFunc(req.Entries, func(l *raft.Log) bool { return l.Index <= snapshot })
 	}
 }
+
+// AppendEntriesPipeline implements raft.Transport. Raft's pipeline can block forever after a follower refuses an entry, which stops
+// that follower's replication and the leader's shutdown. It would also bypass AppendEntries, and batches are fast enough.
+func (*Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
+}

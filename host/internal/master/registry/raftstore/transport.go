@@ -64,11 +64,6 @@ func (t *transport) LocalAddr() raft.ServerAddress {
 	return raftfix.Address(t.store.id, t.store.opts.Address)
 }
 
-// AppendEntriesPipeline implements raft.Transport. Pipelines would bypass AppendEntries, and batches are fast enough.
-func (t *transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
-	return nil, raft.ErrPipelineReplicationNotSupported
-}
-
 // AppendEntries implements raft.Transport. It tries again for as long as that makes sense. Raft would wait up to 10 seconds between
 // attempts, and commit nothing meanwhile if it needs the follower that has come back.
 func (t *transport) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
