@@ -14,7 +14,7 @@ import (
 
 const (
 	// RequestAfter is how long a job waits for offers before it sends a request. Most jobs have started by then.
-	RequestAfter = 250 * time.Millisecond
+	RequestAfter = time.Second
 	// RequestEvery is how often a waiting job updates the choice of agents in its request.
 	RequestEvery = 30 * time.Second
 )

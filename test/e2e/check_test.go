@@ -69,10 +69,10 @@ func checksHaveTaskRights(t *testing.T, c *cluster.Cluster, f *cluster.Framework
 // mezzo-init doesn't use the container's /proc, where root in an image could put programs and links of its own.
 func checksIgnoreFalseProc(t *testing.T, f *cluster.Framework, image string) {
 	f.Run(cluster.Shell("proc", stayUp, inImage(image), userNamespace("true"),
-		healthCommand("test -e /seen || { test -e /moved && touch /seen; exit 1; }")))
+		healthCommand("test -e /seen || { test ! -e /proc && touch /seen; exit 1; }")))
 	f.AwaitHealth("proc", false)
 	root := fmt.Sprintf("/proc/%d/root", cluster.InitOf(t, f.Latest("proc")).PID)
-	if err := os.Rename(root+"/proc", root+"/moved"); err != nil {
+	if err := os.Remove(root + "/proc"); err != nil { // from outside, this also takes the container's mount away
 		t.Fatal(err)
 	}
 	f.AwaitHealth("proc", true)
