@@ -42,7 +42,12 @@ func TestLogsOutliveTheMastersAndTheAgentsMemory(t *testing.T) {
 	t.Parallel()
 	c, u := logSite(t, cluster.Site{})
 	says(t, u.run("lab/sum", `type = "batch";  count = 12;  task {
-		command = "echo out $MEZZO_INDEX; echo err >&2; mkdir -p res/deep; echo $MEZZO_INDEX >res/deep/n; chmod 750 res/deep/n; ln -s deep/n res/near; ln -s /etc/passwd res/far; echo 1 >res/$(printf 'caf\\351')"
+		command = <<-END
+			echo out $MEZZO_INDEX; echo err >&2
+			mkdir -p res/deep; echo $MEZZO_INDEX >res/deep/n; chmod 750 res/deep/n
+			ln -s deep/n res/near; ln -s /etc/passwd res/far
+			echo 1 >res/$(printf 'caf\351')
+		END
 	}`), 0)
 	says(t, u.run("lab/steps", `type = "batch";  task "first" {
 		lifecycle = "init"
