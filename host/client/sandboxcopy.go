@@ -19,7 +19,7 @@ import (
 // sandboxMount is the default path of the sandbox inside a task with an image. An agent can change it with sandbox_directory.
 const sandboxMount = "/mnt/mesos/sandbox"
 
-// These are parts of a file's mode, as agents report it on all systems.
+// Agents report a file's mode with these Unix bits, even on Windows.
 const (
 	modeType, modeFolder, modeRegular, modeLink = 0o170000, 0o040000, 0o100000, 0o120000
 	modePermissions                             = 0o777

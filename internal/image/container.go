@@ -77,7 +77,7 @@ func (s *Store) mount(container, destination string, i *Image, copyLayers func(C
 	return isolator.Mount{Destination: destination, Type: "overlay", Source: "overlay", Options: s.overlayOptions(from, own)}, nil
 }
 
-// maxOverlayLayers is the kernel's limit.
+// maxOverlayLayers is the kernel's limit. An image with that many layers gets no layer with mount points.
 const maxOverlayLayers = 500
 
 // makeMountPoints makes a layer with the folders that containers usually get mounts on, and returns its path. The layer goes below all

@@ -246,7 +246,7 @@ func (c *Config) serveDNS(ctx context.Context, group *errgroup.Group, t *teams, 
 	return nil
 }
 
-// dialMaster is like dial, for connections that also carry volumes.
+// dialMaster is like dial, but sends TLS records in batches, because volumes are copied through the master.
 func dialMaster(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := dial(ctx, network, address)
 	if err != nil {

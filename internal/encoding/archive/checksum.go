@@ -17,7 +17,7 @@ import (
 
 // Checksum describes the tree that an archive should have made. Unlike a digest, it doesn't depend on the order of the entries,
 // and an entry that a later one replaces can be taken out again. It includes inode numbers, so it fits only that one tree.
-// It guards against accidents, so a file's contents are represented by their CRC-32, which is many times as fast as SHA-256.
+// It only has to detect accidental damage, so it uses CRC-32 for file contents, which is much faster than SHA-256.
 type Checksum [len(aspects)][sha256.Size]byte
 
 // toggle adds fields to an aspect, or takes them out if they were added before.

@@ -6,7 +6,6 @@ import (
 	"net"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
 type countingConn struct {
@@ -76,7 +75,7 @@ func TestBatchesOfStalledClientsAreLimited(t *testing.T) { //nolint:paralleltest
 		if len(held) != cap(batchSlots) {
 			t.Errorf("%d records are held back, want %d", len(held), cap(batchSlots))
 		}
-		t.Cleanup(func() { time.Sleep(2 * batchDelay) })
+		t.Cleanup(func() { synctest.Sleep(2 * batchDelay) })
 	})
 	if len(batchSlots) > 0 {
 		t.Errorf("%d batches are left after their clients have hung up", len(batchSlots))

@@ -13,7 +13,7 @@ import (
 // CalmMonitor relies on the order in which Go starts its threads. The monitor is the only one that never runs a goroutine.
 func TestCalmMonitor(t *testing.T) { //nolint:paralleltest // it needs all idle threads
 	if os.Geteuid() != 0 {
-		t.Skip("needs CAP_SYS_NICE")
+		t.Fatal("this test needs root, for CAP_SYS_NICE")
 	}
 	Reserve() // so that the monitor starts no threads, which would inherit its slack
 	CalmMonitor()

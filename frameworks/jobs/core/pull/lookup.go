@@ -50,7 +50,7 @@ func (ps *Pulls) LookUp(v *job.Version, t *job.Task, done func(Answer)) *Lookup 
 	return l
 }
 
-// PullOn is like LookUp, but has one agent pull the image that t has now.
+// PullOn makes one agent pull t's image, without looking up its tag again. It calls done as LookUp does.
 func (ps *Pulls) PullOn(agent string, v *job.Version, t *job.Task, done func(Answer)) *Lookup {
 	l := &Lookup{version: job.PullerOf(v, t), only: agent, done: done, tasks: map[string]string{}}
 	l.answer.Problem = "no agent was available to ask"

@@ -209,7 +209,7 @@ func (ts *Transfers) Stop(id string) (stopped bool, _ error) {
 	return cutOff || len(using) == 0, nil
 }
 
-// Images returns the tasks with images that will start again after an operation, each with its job's version.
+// Images returns the tasks that an operation will restart, if they have an image. It maps each task to its job's version.
 func (ts *Transfers) Images(id string) (map[*job.Task]*job.Version, error) {
 	run, err := ts.get(id)
 	if err != nil {
