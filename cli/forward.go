@@ -82,13 +82,8 @@ func (f *forwarding) run(ctx context.Context, ports []*forwardedPort) error {
 			end(nil)
 		}()
 	}
-	forwarder := f.client.NewForwarder(f.find)
+	f.serve(ctx, ports, &serving, end)
 	for _, p := range ports {
-		for _, l := range p.listeners {
-			serving.Go(func() {
-				accept(ctx, l, func(conn net.Conn) { serving.Go(func() { f.carry(ctx, forwarder, p, conn, end) }) })
-			})
-		}
 		f.announce(p)
 	}
 	<-ctx.Done()
@@ -96,6 +91,18 @@ func (f *forwarding) run(ctx context.Context, ports []*forwardedPort) error {
 		return err
 	}
 	return nil
+}
+
+// serve starts to forward the connections to open ports, until ctx ends. If the policies deny one, it passes the error to end.
+func (f *forwarding) serve(ctx context.Context, ports []*forwardedPort, serving *sync.WaitGroup, end func(error)) {
+	forwarder := f.client.NewForwarder(f.find)
+	for _, p := range ports {
+		for _, l := range p.listeners {
+			serving.Go(func() {
+				accept(ctx, l, func(conn net.Conn) { serving.Go(func() { f.carry(ctx, forwarder, p, conn, end) }) })
+			})
+		}
+	}
 }
 
 // open finds the task, checks that the user may reach its ports, and listens for them until ctx ends.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"os/signal"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -27,17 +27,14 @@ func (a TaskAccess) Forward(ctx context.Context, t jobtask.Task, port string) (a
 	f := &forwarding{client: a.client, ref: t.ID, owner: t.Framework}
 	f.cmd = &cobra.Command{}
 	f.cmd.SetErr(io.Discard) // the caller sees failed connections itself
-	p := &forwardedPort{local: "0", remote: port}
-	ctx, end := context.WithCancelCause(ctx) //nolint:govet // the forwarding outlives this call, and ends with the caller's ctx
-	if err := f.open(ctx, []*forwardedPort{p}); err != nil {
+	ports := []*forwardedPort{{local: "0", remote: port}}
+	ctx, end := context.WithCancelCause(ctx)
+	if err := f.open(ctx, ports); err != nil {
 		end(nil)
 		return "", err
 	}
-	forwarder := a.client.NewForwarder(f.find)
-	for _, l := range p.listeners {
-		go accept(ctx, l, func(conn net.Conn) { go f.carry(ctx, forwarder, p, conn, end) })
-	}
-	return p.listeners[0].Addr().String(), nil //nolint:govet // see above
+	f.serve(ctx, ports, new(sync.WaitGroup), end)
+	return ports[0].listeners[0].Addr().String(), nil
 }
 
 // Exec does what `mezzo exec` does, and returns its exit code. It writes errors to the command's Err.
