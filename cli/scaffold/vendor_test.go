@@ -40,7 +40,8 @@ func stderr(err error) string {
 // A skeleton builds with what this repository has fetched, and the SDK weighs what is said here.
 func TestWeight(t *testing.T) {
 	t.Parallel()
-	offline := []string{"GOPROXY=off", "GOFLAGS=-mod=mod"}
+	// The flags are the Makefile's, so that nothing is compiled twice.
+	offline := []string{"GOPROXY=off", "GOFLAGS=-mod=mod -trimpath -tags=grpcnotrace"}
 	for _, kind := range Kinds() {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -48,7 +49,7 @@ func TestWeight(t *testing.T) {
 			p := mustNew(t, Options{Kind: kind, Name: "mine", Dir: dir, SDK: checkout})
 			before := read(t, filepath.Join(dir, "go.mod"))
 			binary := filepath.Join(dir, "bin", p.Program)
-			goTool(t, dir, offline, "build", "-trimpath", "-tags=grpcnotrace", "-ldflags=-s -w", "-o", binary, ".")
+			goTool(t, dir, offline, "build", "-ldflags=-s -w", "-o", binary, ".")
 			goTool(t, dir, offline, "vet", "./...")
 			if after := read(t, filepath.Join(dir, "go.mod")); after != before {
 				t.Errorf("go.mod was not complete; it is now\n%s", after)
