@@ -40,7 +40,7 @@ func TestPlantedBugs(t *testing.T) {
 			defer cancel()
 			binary := bug.build(ctx, t)
 			out, err := exec.CommandContext(ctx, binary, "-test.run", "^TestSeeds$", "-once").CombinedOutput()
-			if err == nil || !strings.Contains(string(out), "reproduce with") {
+			if err == nil || !strings.Contains(string(out), replayHint) {
 				t.Fatalf("no seed found the bug: %v\n%s", err, out)
 			}
 			t.Logf("%s", violation.Find(out))

@@ -31,6 +31,8 @@ const (
 	steps = 800
 	// workers is how many seeds run in parallel.
 	workers = 2
+	// replayHint follows each broken rule, and no other failure.
+	replayHint = "replay it with: go test ./host/sim -run TestReplay -v -seed"
 )
 
 // eachSeed runs the fixed seeds, several in parallel, until do returns false.
@@ -66,7 +68,7 @@ func TestSeeds(t *testing.T) {
 		covered.Add(r.Coverage)
 		switch {
 		case r.Err != nil:
-			t.Errorf("seed %d: %v\nreplay it with: go test ./host/sim -run TestReplay -v -seed %d", r.Seed, r.Err, r.Seed)
+			t.Errorf("seed %d: %v\n%s %d", r.Seed, r.Err, replayHint, r.Seed)
 		case r.Hash != again.Hash:
 			t.Errorf("seed %d: two runs differ", r.Seed)
 		case hashes[r.Hash] != 0:
