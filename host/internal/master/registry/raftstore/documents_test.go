@@ -52,10 +52,11 @@ func TestDocumentsSurviveFailover(t *testing.T) {
 		t.Errorf("after the write, the leader has %q", got)
 	}
 	all.awaitLogins("alice")
-	removal := document.Change{Key: replica.Logins, Replaces: 1, Audience: document.Masters, Data: []byte("nobody")}
+	written := leader.opts.Documents.Get(replica.Logins).Version // more than 1 if an election has made setLogins write again
+	removal := document.Change{Key: replica.Logins, Replaces: written, Audience: document.Masters, Data: []byte("nobody")}
 	remove := func(n *node) error {
 		version, err := n.WriteOnce(t.Context(), "removal", removal)
-		if err == nil && (version != 2 || n.logins() != "nobody") {
+		if err == nil && (version != written+1 || n.logins() != "nobody") {
 			t.Errorf("got version %d with %q", version, n.logins())
 		}
 		return err
