@@ -82,6 +82,9 @@ func pasteExamples(t *testing.T, c *cluster.Cluster) {
 		_, examples, _ := strings.Cut(c.Mezzo(name, "--help").Stdout, "Examples:\n")
 		examples, _, _ = strings.Cut(examples, "\n\n")
 		for line := range strings.Lines(examples) {
+			if strings.Contains(line, " shop/ ") {
+				continue // a group of jobs needs the job scheduler
+			}
 			b := &background{Cmd: exec.CommandContext(t.Context(), "sh", "-c", "exec "+line)}
 			b.Env = append(cluster.Environment(), "MEZZO_MASTER="+c.Address, "PATH="+cluster.Suite.Bin+":"+os.Getenv("PATH"))
 			b.Stdout, b.Stderr = &b.stdout, &b.stderr
