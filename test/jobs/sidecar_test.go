@@ -29,7 +29,7 @@ func TestInitStepsAndSidecars(t *testing.T) {
 
 	// Each task has its own image and user. A batch job succeeds with its main task, although its sidecar has to be killed.
 	says(t, u.run("order", fmt.Sprintf(`type = "batch"
-		task "side" {;  lifecycle = "sidecar";  command = "echo side >shared/side; exec sleep 1000";  }
+		task "side" {;  lifecycle = "sidecar";  command = "echo side >shared/new; mv shared/new shared/side; exec sleep 1000";  }
 		task "one" {;  lifecycle = "init";  image = %q;  command = "sleep 0.5; id -u >/shared/one";  }
 		task "two" {;  lifecycle = "init";  image = %q;  shared_dir = "/in";  working_dir = "/in";  args = ["sh", "-c", "cat one >two; id -u >>two"];  }
 		task {;  image = %[2]q;  user = "7:8";  entrypoint = ["sh", "-c"];  args = ["until cat /shared/side; do sleep 0.1; done 2>/dev/null; cat /shared/two; id -u"];  }`,
