@@ -47,10 +47,13 @@ func fetch[T any](ctx context.Context, a *app, path string, plain func(T)) error
 	return a.show(answer, func() { plain(answer) })
 }
 
-// printTable prints a row for each item, or nothing.
+// printTable prints a row for each item, or nothing. A header that starts with a line break puts an empty line above the table.
 func printTable[T any](header string, items []T, row func(T) []any) {
 	if len(items) == 0 {
 		return
+	}
+	if strings.HasPrefix(header, "\n") {
+		fmt.Println()
 	}
 	lines := [][]string{strings.Fields(header)}
 	for _, item := range items {
