@@ -151,7 +151,7 @@ func TestFreshAnswerWinsInAFullRange(t *testing.T) {
 	lan.RunMachines(t, t.TempDir(), lastingPrelude+`
 		# A range can't shrink below a leased block. So keep init from trying a container, for which it needs a static mezzo-fetch.
 		mv /run/bin/mezzo-fetch /run/bin/fetch
-		printf '#!/bin/sh\nexec /mnt/bin/fetch "$@"\n' | install /dev/stdin /run/bin/mezzo-fetch
+		sed 's/^build\tCGO_ENABLED=0$/build\tCGO_ENABLED=1/' /run/bin/fetch | install /dev/stdin /run/bin/mezzo-fetch
 		cluster 1
 		mv /run/bin/fetch /run/bin/mezzo-fetch
 		grep "isn't a static program" out1
