@@ -10,7 +10,7 @@ import (
 
 // builderPrelude installs a fake `docker save`, which writes the test image "box" no matter which image is asked for.
 const builderPrelude = `
-printf '#!/bin/sh\ncp "%s" "$3"\n' "$PWD/shared/box:latest.tar" >builder
+printf '#!/bin/sh\ncat "%s"\n' "$PWD/shared/box:latest.tar" >builder
 chmod +x builder
 export MEZZO_BUILDER=$PWD/builder
 `
