@@ -161,7 +161,6 @@ func Recover(ctx context.Context, o Options) error {
 	if f.group() == "" {
 		return fmt.Errorf("%s is empty: use another scheduler, or restore a backup", o.Dir)
 	}
-	last, _ := f.db.LastIndex() // RecoverCluster reports errors
 	left, peers := 1, o.peers()
 	for _, p := range f.survey(ctx, peers) {
 		if p.Group != f.group() {
@@ -170,7 +169,7 @@ func Recover(ctx context.Context, o Options) error {
 		if left++; left > len(peers)/2 {
 			return errors.New("the majority isn't lost: start this scheduler again")
 		}
-		if p.Applied > max(last, f.snapshots.Index()) {
+		if end := f.snapshots.LogEnd(); p.Applied > end.Index || p.LogEnd.After(end) {
 			return fmt.Errorf("the scheduler at %s has newer data: recover that one", p.address)
 		}
 	}

@@ -25,8 +25,9 @@ type greeting struct {
 	Applied uint64 `json:"applied"`
 	// Address is the answering scheduler's own Raft address.
 	Address string `json:"address"`
-	// About is only in answers.
-	About group.About `json:"about,omitzero"`
+	// About and LogEnd are only in answers.
+	About  group.About    `json:"about,omitzero"`
+	LogEnd raftfix.LogEnd `json:"log_end,omitzero"`
 }
 
 func (f *folder) dial(ctx context.Context, id, address string) (conn net.Conn, answer greeting, err error) {
@@ -72,7 +73,7 @@ func (l *links) greet(conn net.Conn) {
 	var call greeting
 	if s := l.store; raftfix.ReadGreeting(conn, &call) == nil {
 		welcome := call.ID == s.id && l.join(call.Group)
-		answer := greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address, s.options.about()}
+		answer := greeting{s.id, s.group(), s.raft.AppliedIndex(), s.options.Address, s.options.about(), s.snapshots.LogEnd()}
 		if raftfix.WriteGreeting(conn, answer) == nil && welcome && l.Deliver(conn) {
 			return
 		}

@@ -154,3 +154,24 @@ func TestLastOfTwoContinuesWithoutTheDeadOne(t *testing.T) {
 	g.run(1)
 	g.expect(1)
 }
+
+// After a restart without a leader, a scheduler has applied nothing of its log.
+func TestRecoveryPrefersTheSurvivorWithTheLongerLog(t *testing.T) {
+	t.Parallel()
+	const ahead, behind = 2, 3
+	g := newListedGroup(t, 62, 4)
+	g.run(1, ahead, behind)
+	g.setList(0, 1, ahead, behind)
+	g.expect(0, 1, ahead, behind)
+	g.stops[behind]()
+	stopped := g.stores[behind].raft.LastIndex()
+	eventually(t, "the others go on", func() bool { return g.stores[ahead].raft.LastIndex() > stopped })
+	for n := range behind {
+		g.stops[n]()
+	}
+	g.run(ahead)
+	refused(t, Recover(t.Context(), g.options[behind]), "has newer data")
+	g.stops[ahead]()
+	g.run(behind)
+	must(t, Recover(t.Context(), g.options[ahead]))
+}

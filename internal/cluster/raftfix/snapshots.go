@@ -18,6 +18,7 @@ type Snapshots struct {
 
 	log   raft.LogStore
 	index atomic.Uint64
+	term  atomic.Uint64
 	size  atomic.Int64
 	mu    sync.Mutex // for settle
 }
@@ -38,6 +39,26 @@ func OpenSnapshots(dir string, db raft.LogStore, log *slog.Logger) (*Snapshots, 
 // Index returns the last index that a snapshot covers.
 func (s *Snapshots) Index() uint64 { return s.index.Load() }
 
+// LogEnd names the last entry that a member has stored. The member may not have applied it, as after a restart without a leader.
+type LogEnd struct {
+	Term  uint64 `json:"term"`
+	Index uint64 `json:"index"`
+}
+
+// After reports whether a log is more up to date than another, as Raft's elections decide that.
+func (e LogEnd) After(other LogEnd) bool {
+	return cmp.Or(cmp.Compare(e.Term, other.Term), cmp.Compare(e.Index, other.Index)) > 0
+}
+
+// LogEnd returns the end of the log, or that of the latest snapshot if no readable entry follows it.
+func (s *Snapshots) LogEnd() LogEnd {
+	var entry raft.Log
+	if last, _ := s.log.LastIndex(); last > s.Index() && s.log.GetLog(last, &entry) == nil {
+		return LogEnd{entry.Term, entry.Index}
+	}
+	return LogEnd{s.term.Load(), s.Index()}
+}
+
 // Size returns the size of the latest snapshot in bytes, or 0.
 func (s *Snapshots) Size() int64 { return s.size.Load() }
 
@@ -57,6 +78,7 @@ func (s *Snapshots) settle() error {
 	}
 	latest, entry := all[0], raft.Log{}
 	s.index.Store(latest.Index)
+	s.term.Store(latest.Term)
 	s.size.Store(latest.Size)
 	if s.log.GetLog(latest.Index, &entry) == nil && entry.Term == latest.Term {
 		return nil

@@ -37,6 +37,8 @@ type Status struct {
 	Released bool      `json:"released"`
 	Clock    time.Time `json:"clock"`
 	Problems []string  `json:"problems"`
+	// LogEnd is only in the answer to Ask.
+	LogEnd raftfix.LogEnd `json:"log_end,omitzero"`
 	// Revisions is only in the answer to Ask, and may be nil there, too.
 	Revisions *replica.Revisions `json:"revisions,omitempty"`
 }

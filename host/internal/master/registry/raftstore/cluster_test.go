@@ -314,6 +314,28 @@ func TestLostMajority(t *testing.T) {
 	says(t, all[2:].join(all[0]), "another cluster")
 }
 
+// After a restart without a leader, a master has applied nothing of its log.
+func TestRecoveryPrefersTheSurvivorWithTheLongerLog(t *testing.T) {
+	t.Parallel()
+	all, yes := newNodes(t, 4).run(), func(string) error { return nil }
+	ahead, behind := all[2], all[3]
+	all.admit("early")
+	eventually(t, "it has the registry", func() bool { return behind.has("early") })
+	behind.halt()
+	all.admit("late")
+	for _, n := range all {
+		n.halt()
+	}
+	ahead.run()
+	says(t, recoverAlone(t.Context(), behind.options, yes), "has a newer registry")
+	ahead.halt()
+	behind.run()
+	must(t, recoverAlone(t.Context(), ahead.options, yes))
+	if (nodes{ahead}).run().admit("after"); !ahead.has("late") {
+		t.Error("the last change is lost")
+	}
+}
+
 func TestUnfitLeaderHandsOver(t *testing.T) {
 	t.Parallel()
 	all := newNodes(t, 3)

@@ -194,6 +194,7 @@ func (s *Store) greeted(h peer.Hello) (peer.Status, error) {
 	}
 	self := s.status()
 	if h.Purpose == peer.Ask {
+		self.LogEnd = s.snaps.LogEnd()
 		return s.withRevisions(self), nil
 	}
 	// So a release that writes a new format can't be elected until a majority can read it.

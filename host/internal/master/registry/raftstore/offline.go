@@ -153,7 +153,7 @@ func (f *folder) planRecovery(ctx context.Context, key *peer.Key) (string, error
 	for _, r := range askAll(ctx, key, f.cluster(), others) {
 		if r.err == nil {
 			left++
-			if r.Applied > last {
+			if r.Applied > last || r.LogEnd.After(f.snaps.LogEnd()) {
 				ahead = r.Address
 			}
 		}
