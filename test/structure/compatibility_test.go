@@ -17,6 +17,7 @@ var folders = map[string][]string{
 	"csi": {"plugins/volume-csi/csi"}, "oci": {"plugins/isolator-oci/oci"}, "nemesis": {"test/nemesis"}, "vm": {"test/vm"}, "web": {"test/web"},
 	"sim": {"host/sim"}, "migrate": {"cli/migrate"}, "conversion": {"internal/conversion"}, "protofield": {"internal/encoding/protofield"},
 	"inventory": {"host/internal/agent/inventory"}, "hostile": {"test/hostile"}, "driver": {"test/driver"}, "jobs": {"test/jobs"}, "frameworks": {"test/frameworks"},
+	"upgrade": {"test/upgrade"},
 }
 
 // TestCompatibilityNamesTests checks that every test in docs/reference/compatibility.md exists.
