@@ -16,7 +16,8 @@ import (
 var firstTree = flag.Uint64("tree", 1, "the seed of the first random tree in TestRandomTreesSurviveEveryCopy")
 
 // Each tree's holes are larger than its volume, so a copy that fills them fails.
-func TestRandomTreesSurviveEveryCopy(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestRandomTreesSurviveEveryCopy(t *testing.T) {
+	t.Parallel()
 	trees, seeds := t.TempDir(), []uint64{*firstTree, *firstTree + 1}
 	folder := func(seed uint64, step string) string { return filepath.Join(trees, fmt.Sprint(seed), step) }
 	for _, seed := range seeds {
@@ -33,7 +34,8 @@ func TestRandomTreesSurviveEveryCopy(t *testing.T) { //nolint:paralleltest // it
 	}
 }
 
-func TestCopiesFailWithoutTheirPeer(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestCopiesFailWithoutTheirPeer(t *testing.T) {
+	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), "cluster 2; teams shop"+volumesPrelude+notesJob+lan.Source(t, "testdata/cutoff.sh"),
 		`export of shop_notes broke off: no answer for 30s`,
 		`^copy shop_notes to m1: (no answer for 30s$|The master can't reach agent)`) // the master may be the first to give up

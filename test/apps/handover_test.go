@@ -10,7 +10,8 @@ import (
 	"github.com/mezzo-cluster/mezzo/test/lan"
 )
 
-func TestNewVolumesGetTheInstancesFiles(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestNewVolumesGetTheInstancesFiles(t *testing.T) {
+	t.Parallel()
 	shared := t.TempDir()
 	saveDebianImage(t, shared, "rows", v1.Config{Volumes: map[string]struct{}{"/rows": {}}})
 	lan.RunMachines(t, shared, "cluster 2; teams shop\n"+lan.Source(t, "testdata/handover.sh"), `^All files have stayed`)

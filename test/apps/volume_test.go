@@ -59,7 +59,8 @@ stored() { local names; names=$(on $1 ls $dir/agent/plugins/volume-local/volumes
 `
 
 // PostgreSQL is backed up, moved, and restored after its machine is destroyed, all while a client keeps writing.
-func TestPostgresOutlivesItsMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestPostgresOutlivesItsMachines(t *testing.T) {
+	t.Parallel()
 	shared := withRestic(t)
 	saveServers(t, shared)
 	lan.RunMachines(t, shared, "cluster 3; teams shop"+volumesPrelude+`
@@ -191,7 +192,8 @@ intact() {
 `
 
 // A backup or a restore that fails reports why, and leaves the old data in use.
-func TestFailedBackupsAndRestores(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestFailedBackupsAndRestores(t *testing.T) {
+	t.Parallel()
 	lan.RunMachines(t, withRestic(t), "cluster 2; teams shop other"+volumesPrelude+notesJob+`
 		refused 'no backup|unable to open|does not exist' dev job volume restore shop_notes
 		notes 'schedule = "@every 5s"'
@@ -263,7 +265,8 @@ func TestFailedBackupsAndRestores(t *testing.T) { //nolint:paralleltest // it st
 }
 
 // A move or an import that fails says why, and leaves the old data in use.
-func TestFailedMovesAndImports(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestFailedMovesAndImports(t *testing.T) {
+	t.Parallel()
 	lan.RunMachines(t, withRestic(t), "cluster 2; teams shop"+volumesPrelude+notesJob+`
 		echo an image that the other machine cannot get
 		mv shared/box:latest.tar hidden.tar
@@ -332,7 +335,8 @@ func TestFailedMovesAndImports(t *testing.T) { //nolint:paralleltest // it start
 }
 
 // A Compose service keeps what it writes to its image's VOLUME and to anonymous volumes, as under Docker.
-func TestComposeKeepsAnonymousVolumes(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestComposeKeepsAnonymousVolumes(t *testing.T) {
+	t.Parallel()
 	shared := t.TempDir()
 	saveDebianImage(t, shared, "rows", v1.Config{Volumes: map[string]struct{}{"/rows": {}}})
 	lan.RunMachines(t, shared, "cluster 2; teams shop"+volumesPrelude+`

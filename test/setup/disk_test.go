@@ -26,7 +26,8 @@ bystanders() { on 1 pgrep -f '^sleep 100[0-9]$|mezzod (master|agent)|mezzo-jobs'
 `
 
 // A team tries several ways to fill the disk that the master and the job scheduler use. Only the offending task is killed.
-func TestTeamFillsTheDisk(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestTeamFillsTheDisk(t *testing.T) {
+	t.Parallel()
 	lan.RunLocal(t, nil, diskPrelude+`
 		service lab within 'disk = 120
 		  command = "head -c 100M /dev/zero >data; exec sleep 1001"'
@@ -66,7 +67,8 @@ func TestTeamFillsTheDisk(t *testing.T) { //nolint:paralleltest // it starts man
 }
 
 // A team's volumes hold most of the disk, but not all of it. Other teams still get volumes, and no data is lost.
-func TestTeamFillsItsVolumes(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestTeamFillsItsVolumes(t *testing.T) {
+	t.Parallel()
 	lan.RunLocal(t, nil, diskPrelude+`
 		with() { printf 'volume "data" {\n name = "%s"\n size = "%s"\n }\n command = "%s"' "$@"; }
 		batch web first "$(with web_first 200MiB 'head -c 150M /dev/zero >data/file && sync data/file')"

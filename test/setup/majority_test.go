@@ -35,6 +35,7 @@ func TestClusterLosesItsMajority(t *testing.T) {
 
 // One command recovers a cluster of four masters that has lost two, also if it's killed. It refuses while that would do harm. The machine
 // has no login, and admin's secret stays valid. The second survivor keeps its task, and becomes a master again.
-func TestClusterRecover(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestClusterRecover(t *testing.T) {
+	t.Parallel()
 	runSettings(t, t.TempDir(), "", "recover.sh")
 }

@@ -27,7 +27,8 @@ unplug() {
 `
 
 // `mezzo cluster init` and `join` can resume after a power loss at any step, without having to repair any files.
-func TestClusterPowerLoss(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestClusterPowerLoss(t *testing.T) {
+	t.Parallel()
 	lan.RunLocal(t, nil, powerPrelude+`
 		# interrupt N ARGUMENTS cuts the power as soon as the command has come to each of some files.
 		interrupt() {
@@ -54,7 +55,8 @@ func TestClusterPowerLoss(t *testing.T) { //nolint:paralleltest // it starts man
 }
 
 // Release 0.2.0 could leave empty lock files. `mezzo cluster init` rewrites an empty lock file, but leaves an edited one alone.
-func TestClusterWithEmptyLockFiles(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestClusterWithEmptyLockFiles(t *testing.T) {
+	t.Parallel()
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1
 		serve 1 init

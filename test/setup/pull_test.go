@@ -60,7 +60,8 @@ func TestClusterImagesStayWithTheirTeam(t *testing.T) {
 
 // Images can still be pulled while one scheduler's machine is off. The agent chooses which scheduler to try first, so the
 // test pulls several images to make it likely that one pull tries that machine.
-func TestImagesOutliveASchedulersMachine(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestImagesOutliveASchedulersMachine(t *testing.T) {
+	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), builderPrelude+`
 		cluster 1
 		for n in 2 3; do

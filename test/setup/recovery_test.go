@@ -11,7 +11,8 @@ import (
 )
 
 // A task keeps resolving names, and a head keeps reaching the API, although no master of the time of their launch is left.
-func TestTasksOutliveAllMasters(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestTasksOutliveAllMasters(t *testing.T) {
+	t.Parallel()
 	sdk, err := filepath.Abs("../../sdk/python/mezzo_framework")
 	if err != nil {
 		t.Fatal(err)
@@ -21,7 +22,8 @@ func TestTasksOutliveAllMasters(t *testing.T) { //nolint:paralleltest // it star
 }
 
 // A machine starts over as a new agent, in both ways that docs/maintenance.md describes. Its job gets its volume again.
-func TestLockedOutMachineJoinsAgain(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestLockedOutMachineJoinsAgain(t *testing.T) {
+	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), "cluster 2\n"+lan.Source(t, "testdata/locked-out.sh"),
 		`^the locked-out machine is back$`, `^the gone machine is back$`)
 }

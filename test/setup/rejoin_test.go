@@ -10,7 +10,8 @@ import (
 
 // `mezzo cluster leave` lists the machine's local volumes. The volumes come back when the machine rejoins the same
 // cluster, and no other cluster gets them.
-func TestClusterReturnsVolumes(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestClusterReturnsVolumes(t *testing.T) {
+	t.Parallel()
 	lan.RunLocal(t, nil, lan.SetupPrelude+`
 		boot 1; boot 2
 		serve 1 init

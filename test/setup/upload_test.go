@@ -46,7 +46,8 @@ func TestUploadsReachOtherMachines(t *testing.T) {
 
 // Masters that join later get copies of the stored jobs' uploads, so the first machine can be removed. `mezzo status`
 // reports a master that can't store its copy.
-func TestUploadsOutliveTheFirstMaster(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestUploadsOutliveTheFirstMaster(t *testing.T) {
+	t.Parallel()
 	lan.RunMachines(t, t.TempDir(), `
 		cluster 1
 		mkdir site

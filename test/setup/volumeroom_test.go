@@ -9,6 +9,7 @@ import (
 )
 
 // A full volume is shown as full, and gets the room that its team asks for. One without a size needs no command.
-func TestVolumesGrow(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestVolumesGrow(t *testing.T) {
+	t.Parallel()
 	lan.RunLocal(t, nil, diskPrelude+lan.Source(t, "testdata/volume-room.sh"), `^grown$`, `^grew by itself$`)
 }
