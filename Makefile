@@ -135,6 +135,7 @@ unit: ## run the unit tests of `make test`
 
 sim: ## simulate clusters with random faults and planted bugs
 	@scripts/test sim
+	@scripts/test sim-bugs
 
 policies: ## test and check the shipped policies
 	@scripts/test policies
