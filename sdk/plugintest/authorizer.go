@@ -79,12 +79,14 @@ func (p *authorizerPlugin) filter(s authorizer.Subject, a authorizer.Action) aut
 }
 
 // actions returns those that the plugin must decide about. It may refuse the ones about local volumes, plugins, settings, identities,
-// jobs and the network as unknown, because the first release of the contract didn't have them.
+// jobs, the network and the steps of machines as unknown, because the first release of the contract didn't have them.
 func (p *authorizerPlugin) actions() []authorizer.ActionInfo {
+	laterKinds := []authorizer.Kind{authorizer.LocalVolumeKind, authorizer.PluginKind, authorizer.IdentityKind, authorizer.SettingKind}
+	laterActions := []authorizer.Action{
+		authorizer.ExposePort, authorizer.RunFrontDoor, authorizer.UpgradeCluster, authorizer.RebootCluster, authorizer.RotateCluster,
+	}
 	return slices.DeleteFunc(authorizer.Actions(), func(a authorizer.ActionInfo) bool {
-		if a.Object != authorizer.LocalVolumeKind && a.Object != authorizer.PluginKind && a.Object != authorizer.IdentityKind &&
-			a.Object != authorizer.SettingKind && !a.Object.OfScheduler() &&
-			a.Action != authorizer.ExposePort && a.Action != authorizer.RunFrontDoor {
+		if !slices.Contains(laterKinds, a.Object) && !a.Object.OfScheduler() && !slices.Contains(laterActions, a.Action) {
 			return false
 		}
 		ctx, cancel := p.bench.call()
