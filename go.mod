@@ -45,7 +45,7 @@ require (
 	github.com/klauspost/compress v1.21.1
 	github.com/lestrrat-go/dsig v1.5.1
 	github.com/mdlayher/netlink v1.11.2
-	github.com/mezzo-cluster/mezzo/sdk v0.0.0-20270110064442-f46c8a974c2d
+	github.com/mezzo-cluster/mezzo/sdk v0.0.0-20270110102615-c12f6b54dc65
 	github.com/miekg/dns v1.1.76
 	github.com/mitchellh/go-wordwrap v1.0.1
 	github.com/moby/profiles/seccomp v0.3.0
