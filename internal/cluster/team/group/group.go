@@ -118,8 +118,8 @@ func apisOf(listed team.Schedulers) (apis []string) {
 	return apis
 }
 
-// Members asks the schedulers at apis for the group's members. It returns the first answer that names a leader, or else
-// any answer. It asks the schedulers concurrently, so it needn't wait for one that hangs.
+// Members asks the schedulers at apis for the group's members. It returns the first complete answer that names a leader, or else
+// the best answer. It asks the schedulers concurrently, so it needn't wait for one that hangs.
 func (c Client) Members(ctx context.Context, apis ...string) (members []Member, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -136,7 +136,10 @@ func (c Client) Members(ctx context.Context, apis ...string) (members []Member, 
 			}
 			continue
 		}
-		if members = seen.members; hasLeader(members) {
+		if hasLeader(seen.members) || !hasLeader(members) {
+			members = seen.members
+		}
+		if hasLeader(members) && isComplete(members) {
 			break
 		}
 	}
@@ -187,6 +190,20 @@ func (c Client) Get(ctx context.Context, api, path string, into any) error {
 
 func hasLeader(members []Member) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.Role == Leader })
+}
+
+// isComplete reports whether an answer has all that the members say about themselves. During an upgrade, a scheduler that doesn't
+// know the field Settings leaves it out for the others, too.
+func isComplete(members []Member) bool {
+	versions := map[string]bool{}
+	for _, m := range members {
+		if m.Settings != nil {
+			return true
+		}
+		versions[m.Version] = true
+	}
+	delete(versions, "") // those that don't answer
+	return len(versions) <= 1
 }
 
 // AwaitJoined waits until the group has a leader and the scheduler with the given Raft address has joined. A scheduler
