@@ -6,12 +6,13 @@
 //
 //	make nemesis SECONDS=600 SEED=7
 //
-// Several runs can share a host. `make test-all PART=gameday` runs one seed for five minutes, and PART=gameday-rest two more.
+// Each run needs two cores. `make test-all PART=gameday` runs one seed for five minutes, and PART=gameday-rest two more.
 // PART=planted builds Mezzo with each of seven bugs, such as a missing fsync, and checks that the test finds it.
 //
 // A failure prints the seed, the broken rule, and a folder with the daemons' logs and timeline.svg, a picture of all faults and
 // requests. Open that in a browser, and point at a red request to see its error. REPORTS=FOLDER keeps the folder after a success, too.
 // It may take several runs to see a failure again. All machines share the host's CPUs, so clients wait longer while it's overloaded.
+// That can't make up for any load: if /proc/pressure/cpu stays above 90%, etcd's writes time out even without a fault.
 //
 // The parts of the test:
 //
