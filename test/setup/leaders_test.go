@@ -65,8 +65,7 @@ func TestLeadersMachineDies(t *testing.T) { //nolint:paralleltest // it measures
 
 // A leading scheduler that can't reach the masters hands over leadership, but only to a scheduler that can reach them. The
 // test also blocks the new leader's connections to instances on other machines. The leader must keep those instances in service.
-func TestSchedulerCutOffFromMasters(t *testing.T) {
-	t.Parallel()
+func TestSchedulerCutOffFromMasters(t *testing.T) { //nolint:paralleltest // it starts many daemons
 	lan.RunMachines(t, t.TempDir(), leadersPrelude+`
 		elections() { for n in 1 2 3; do on $n cat $dir/logs/jobs.log; done | grep -c 'this scheduler is the leader'; }
 		old=$(leading_scheduler)
