@@ -31,7 +31,7 @@ const (
 	steps = 800
 	// workers is how many seeds run in parallel.
 	workers = 2
-	// replayHint follows each broken rule, and no other failure.
+	// replayHint is printed only when a seed breaks a rule, so TestPlantedBugs looks for it.
 	replayHint = "replay it with: go test ./host/sim -run TestReplay -v -seed"
 )
 

@@ -155,7 +155,7 @@ func TestLastOfTwoContinuesWithoutTheDeadOne(t *testing.T) {
 	g.expect(1)
 }
 
-// After a restart without a leader, a scheduler has applied nothing of its log.
+// A restarted scheduler doesn't apply its log until there is a leader, so a recovery must compare the stored logs.
 func TestRecoveryPrefersTheSurvivorWithTheLongerLog(t *testing.T) {
 	t.Parallel()
 	const ahead, behind = 2, 3

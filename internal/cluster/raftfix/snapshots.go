@@ -39,7 +39,7 @@ func OpenSnapshots(dir string, db raft.LogStore, log *slog.Logger) (*Snapshots, 
 // Index returns the last index that a snapshot covers.
 func (s *Snapshots) Index() uint64 { return s.index.Load() }
 
-// LogEnd names the last entry that a member has stored. The member may not have applied it, as after a restart without a leader.
+// LogEnd identifies the last entry that a member has stored, even if the member hasn't applied it yet.
 type LogEnd struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`

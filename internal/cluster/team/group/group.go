@@ -192,8 +192,8 @@ func hasLeader(members []Member) bool {
 	return slices.ContainsFunc(members, func(m Member) bool { return m.Role == Leader })
 }
 
-// isComplete reports whether an answer has all that the members say about themselves. During an upgrade, a scheduler that doesn't
-// know the field Settings leaves it out for the others, too.
+// isComplete returns false if an answer may lack the members' Settings. That happens during an upgrade, because an old scheduler
+// drops that field when it passes on the reports of newer ones.
 func isComplete(members []Member) bool {
 	versions := map[string]bool{}
 	for _, m := range members {

@@ -314,7 +314,7 @@ func TestLostMajority(t *testing.T) {
 	says(t, all[2:].join(all[0]), "another cluster")
 }
 
-// After a restart without a leader, a master has applied nothing of its log.
+// A restarted master doesn't apply its log until there is a leader, so a recovery must compare the stored logs.
 func TestRecoveryPrefersTheSurvivorWithTheLongerLog(t *testing.T) {
 	t.Parallel()
 	all, yes := newNodes(t, 4).run(), func(string) error { return nil }
