@@ -12,7 +12,7 @@
 // A failure prints the seed, the broken rule, and a folder with the daemons' logs and timeline.svg, a picture of all faults and
 // requests. Open that in a browser, and point at a red request to see its error. REPORTS=FOLDER keeps the folder after a success, too.
 // It may take several runs to see a failure again. All machines share the host's CPUs, so clients wait longer while it's overloaded.
-// That can't make up for any load: if /proc/pressure/cpu stays above 90%, etcd's writes time out even without a fault.
+// That has limits: if /proc/pressure/cpu stays above 90%, etcd's writes time out even without a fault.
 //
 // The parts of the test:
 //
