@@ -15,6 +15,7 @@ import (
 
 	"github.com/mezzo-cluster/mezzo/internal/cluster/replica"
 	"github.com/mezzo-cluster/mezzo/sdk/document"
+	"github.com/mezzo-cluster/mezzo/sdk/leader"
 	"github.com/mezzo-cluster/mezzo/test/cluster"
 )
 
@@ -53,6 +54,21 @@ func TestStatusNamesDrainedAgents(t *testing.T) {
 	awaitClusterStatus(t, c, `Healthy: +no\nProblem: +services are down: pinned of team default .*Warning: +on agent0: the agent is drained`)
 	says(t, u.mezzo("job", "stop", "pinned"), 0)
 	awaitClusterStatus(t, c, `Healthy: +yes.*Warning: +on agent0: the agent is drained`)
+}
+
+// The scheduler needs a moment to learn of a new agent, and status must not say "healthy" meanwhile.
+func TestStatusMissesTheFrontDoorOfANewAgent(t *testing.T) {
+	t.Parallel()
+	c := cluster.New(t, cluster.Site{NoIsolator: true, Agent: `attributes = { "mezzo.network.cluster" = "true" }`})
+	t.Cleanup(c.Stop)
+	c.Master.Start()
+	s := c.StartJobs()
+	listScheduler(t, c, s)
+	says(t, newUser(t, leader.Login{}, s).run("door", `type = "system";  `+frontDoorTask), 0)
+
+	c.Agents[0].Start()
+	c.Wait()
+	says(t, c.Mezzo("status"), 1, "services are down: door of team default (0 of 1 ready)")
 }
 
 func TestStatusNamesMissingAgents(t *testing.T) {

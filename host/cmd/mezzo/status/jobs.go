@@ -12,6 +12,7 @@ import (
 	"github.com/mezzo-cluster/mezzo/internal/cluster/team/group"
 	"github.com/mezzo-cluster/mezzo/sdk/backoff"
 	"github.com/mezzo-cluster/mezzo/sdk/leader"
+	"github.com/mezzo-cluster/mezzo/sdk/mesos/v1/master"
 )
 
 const (
@@ -19,7 +20,20 @@ const (
 	schedulerHeadStart = 500 * time.Millisecond
 	// routeTime is how long a route change may take to reach a front door.
 	routeTime = 2 * time.Second
+	// noticeTime is how long the schedulers may take to learn of a new agent.
+	noticeTime = 2 * time.Second
 )
+
+// awaitNewAgents waits until the schedulers know of an agent that has just joined, or that was unreachable a moment ago. Before that,
+// they don't miss its front door.
+func awaitNewAgents(ctx context.Context, c *client.Client) {
+	var newest int64
+	_, _ = c.EachAgent(ctx, func(a *master.Response_GetAgents_Agent) { // the policies may hide the agents
+		newest = max(newest, a.GetRegisteredTime().GetNanoseconds())
+	})
+	age := max(0, time.Since(time.Unix(0, newest))) // the master's clock may be ahead
+	_ = backoff.Sleep(ctx, noticeTime-age)          // if ctx is canceled, the next call fails
+}
 
 // readJobs reports the problems of the jobs that the user may see. One scheduler may be frozen or cut off from the leader, so
 // it asks all of them and takes the first list. If no scheduler answers, it reports nothing, because readSchedulers reports that.

@@ -120,10 +120,15 @@ func (s *clusterStatus) read(ctx context.Context, c *client.Client, namedSchedul
 		}
 		return err
 	})
-	reading.Go(func() error { return s.readInactive(ctx, c) })
+	reading.Go(func() error {
+		if err := s.readInactive(ctx, c); err != nil {
+			return err
+		}
+		awaitNewAgents(ctx, c)
+		return services.readJobs(ctx, c, namedSchedulers)
+	})
 	reading.Go(func() error { return masters.readDaemons(ctx, c) })
 	reading.Go(func() error { return revisions.readRevisions(ctx, c, namedSchedulers) })
-	reading.Go(func() error { return services.readJobs(ctx, c, namedSchedulers) })
 	if err := reading.Wait(); err != nil {
 		return err
 	}
