@@ -23,7 +23,7 @@ const (
 allow if input.subject.principal == "operator"
 allow if input.action == "view_task"
 allow if { input.action == "view_framework"; input.object.name == input.subject.principal }
-allow if { input.action == "view_role"; input.object.name == input.subject.principal }
+allow if { input.action in {"view_role", "register_framework"}; input.object.name == input.subject.principal }
 allow if { input.action == "get_endpoint_with_path"; input.object.method == "GET" }
 deny contains "ask an operator" if { input.action in {"kill_task", "teardown_framework"}; input.subject.principal != "operator" }
 `

@@ -34,5 +34,5 @@ await_alert() { eventually "alerts $1 | grep -x '$2'" >/dev/null || eventually "
 explain() {
 	tail hook-*
 	monitoring status
-	for task in monitoring monitoring/alertmanager; do as admin logs --team mezzo-monitoring $task --stderr | tail; done
+	for task in main alertmanager; do as admin logs --team mezzo-monitoring monitoring --task $task --stderr | tail; done
 }

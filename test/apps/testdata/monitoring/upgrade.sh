@@ -6,7 +6,7 @@ as admin job run --team mezzo-monitoring release.hcl "${small[@]}" --set webhook
 as admin agent reactivate m1
 reach 0 9090
 eventually "ask 0 'up == 1'"
-before=$(date +%s)
+before=$(date +%s.%3N)
 round=2
 
 always='groups: [{name: own, rules: [{alert: Always, expr: vector(1)}]}]'
