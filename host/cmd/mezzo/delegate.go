@@ -24,7 +24,7 @@ var delegated = []struct {
 	{"audit", "manage", "Search who changed what, and who was refused", runMezzod},
 	{"team", "manage", "Declare teams, with their members, rights and quota", runMezzod},
 	{"agent", cli.DaemonGroup, "Run an agent, or drain one", runMezzod},
-	{"cluster", cli.DaemonGroup, "Create or back up a secure cluster, and add or remove machines", runMezzod},
+	{"cluster", cli.DaemonGroup, "Create, configure or back up a secure cluster, and add or remove machines", runMezzod},
 	{"document", cli.DaemonGroup, "Show the documents that the masters share with all machines", runMezzod},
 	{"identity", cli.DaemonGroup, "Manage the keys that sign tasks' identity tokens", runMezzod},
 	{"local", cli.DaemonGroup, "Run a cluster on this machine, to try things out", runMezzod},
