@@ -101,7 +101,7 @@ echo == a lost connection hangs up, and leaves the workspace running
 on 9 ssh ${host[bob]} 'exec >/dev/null 2>&1; trap "touch hung-up" HUP; nohup busybox sleep 1001 & sleep 1002' >log-lost 2>&1 </dev/null &
 processes() { bob ssh ${host[bob]} ps </dev/null | grep -v 'sh -c' | grep -oE '100[12]$|sshd$' | sort | xargs; }
 eventually '[ "$(processes)" = "1001 1002 sshd sshd" ]'
-bob kill -KILL $(bob pgrep -f '/mezzo exe[c] ')
+bob kill -KILL $(bob pgrep -f ' workspace ssh-prox[y] ')
 eventually 'bob ssh ${host[bob]} ls hung-up </dev/null'
 eventually '[ "$(processes)" = "1001 sshd" ]'
 
