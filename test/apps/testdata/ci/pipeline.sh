@@ -16,7 +16,7 @@ ci() {
 step() { ci $1 bash -eo pipefail ../$2.sh; }
 commit() { echo $1 >shared/project/release; }
 
-step admin logins
+member_path=/mnt/bin:$member_path step admin logins # an administrator has all programs
 mv shared/project/*.secret shared
 for login in production-ci staging-ci preview-ci; do eventually "ci $login mezzo job status"; done
 step admin password
