@@ -153,7 +153,9 @@ while [ $state != stopping ]; do
 	prune_old
 done
 
-# An HAProxy that stops closes each connection after its next response, and needs a successor for that request.
+# An HAProxy that stops closes each connection after its next response, and needs a successor for that request. That one takes no clients,
+# because it would have no successor for theirs.
+export DOOR_CLOSED=1
 if [ -n "$current" ] && running "$current" && reload; then
 	tenths=50
 	while prune_old && [ -n "$old" ] && [ $((tenths -= 1)) -gt 0 ]; do pause 0.1; done

@@ -291,6 +291,15 @@ func TestStoppingDoorAnswersOnOpenConnections(t *testing.T) {
 	fetch(t.Context(), client, http.MethodPost, "http://shop.test")
 	must(t, p.script.Process.Signal(syscall.SIGTERM))
 	p.awaitLoad()
+	// The door first refuses new clients, which can then try another door. One that got in now could be left without an answer.
+	for {
+		conn, err := p.dial(t.Context(), "tcp", ":80")
+		if err != nil {
+			break
+		}
+		conn.Close()
+		time.Sleep(10 * time.Millisecond)
+	}
 	if got := fetch(t.Context(), client, http.MethodPost, "http://shop.test"); got != "200 web" {
 		t.Error(got)
 	}
