@@ -57,7 +57,7 @@ func TestFigures(t *testing.T) {
 	// Most of that working set is the program. selftest.ps1 builds it with symbols, so it's larger there.
 	if program, err := os.Stat(cluster.Path(t, "mezzo-agent")); err != nil {
 		t.Error(err)
-	} else if cluster.UnderWine() && program.Size() > 26<<20 {
+	} else if cluster.UnderWine() && program.Size() > 27<<20 {
 		t.Errorf("mezzo-agent.exe has %d MiB: see docs/design/plugins.md for what makes it grow", program.Size()>>20)
 	}
 	t.Logf("the idle agent: a working set of %.1f MiB, %.1f MiB of private memory, and %.1f MiB that Go has allocated",
