@@ -104,7 +104,7 @@ func TestAlertsSurviveAMachine(t *testing.T) {
 func TestAlertsOfTeams(t *testing.T) {
 	t.Parallel()
 	shared := t.TempDir()
-	saveHAProxyImage(t, shared)
+	lan.SaveHAProxyImage(t, shared)
 	runMonitored(t, shared, lan.Source(t, "testdata/monitoring/teams.sh"), `names the team shpo, which doesn't exist`,
 		`^shop: MezzoRouteErrors shop store/web$`, `^bank: Unbalanced bank$`, `^mail: Greeting$`,
 		`^ops: Greeting mail,MezzoRouteErrors shop store/web,Unbalanced bank$`)

@@ -12,7 +12,7 @@ import (
 // one job for as long as that job's team is allowed to use the port.
 func TestTCPRoute(t *testing.T) {
 	shared := t.TempDir()
-	saveHAProxyImage(t, shared)
+	lan.SaveHAProxyImage(t, shared)
 	saveServers(t, shared)
 	lan.RunMachines(t, shared, `
 		cluster 2

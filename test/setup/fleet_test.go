@@ -19,19 +19,22 @@ func runFleet(t *testing.T, shared, variables string, names ...string) {
 }
 
 // Only administrators run steps on a machine, only through a master, and each step is in the audit trail without its input.
-func TestOnlyAdministratorsRunSteps(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestOnlyAdministratorsRunSteps(t *testing.T) {
+	t.Parallel()
 	runFleet(t, t.TempDir(), "", "steps.sh")
 }
 
 // Three masters and two more machines reboot once each, although the command is killed halfway. A service's client loses no request,
 // a clustered job never lacks two members, and a service that starts slowly keeps a replica.
-func TestRebootFiveMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestRebootFiveMachines(t *testing.T) {
+	t.Parallel()
 	shared := t.TempDir()
-	lan.ShareHAProxy(t, shared)
+	lan.SaveHAProxyImage(t, shared)
 	runFleet(t, shared, "", "reboot-prelude.sh", "reboot.sh")
 }
 
 // A reboot stops at a machine that can't reboot, doesn't, or stays away. It continues once that is repaired.
-func TestRebootStopsAndContinues(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestRebootStopsAndContinues(t *testing.T) {
+	t.Parallel()
 	runFleet(t, t.TempDir(), "", "reboot-prelude.sh", "reboot-stops.sh")
 }

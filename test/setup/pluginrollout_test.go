@@ -10,7 +10,8 @@ import (
 )
 
 // From a laptop, a rollout tests each machine with a container, whether the plugin is in the agents' own files or in the cluster's.
-func TestPluginRolloutTriesContainers(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestPluginRolloutTriesContainers(t *testing.T) {
+	t.Parallel()
 	shared, vendor := t.TempDir(), cluster.NewVendor(t)
 	publishMine(t, shared, vendor, "1.0.0", "1.1.0", "1.2.0")
 	runSettings(t, shared, fmt.Sprintf("KEY=%q", vendor.Key), "own-plugin.sh")

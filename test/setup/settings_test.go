@@ -37,7 +37,8 @@ func publishMine(t *testing.T, shared string, vendor *cluster.Vendor, versions .
 
 // On three masters and two more machines, one command each changes a setting, installs a signed plugin, and upgrades it. Bad changes
 // stop at one machine. All the while, a service's clients lose no request, and no task restarts.
-func TestClusterFileOnFiveMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestClusterFileOnFiveMachines(t *testing.T) {
+	t.Parallel()
 	shared, vendor := t.TempDir(), cluster.NewVendor(t)
 	lan.ShareHAProxy(t, shared)
 	publishMine(t, shared, vendor, "1.0.0", "1.1.0", "1.2.0")
@@ -45,14 +46,16 @@ func TestClusterFileOnFiveMachines(t *testing.T) { //nolint:paralleltest // it s
 }
 
 // Mistakes are refused before any machine changes, and machines go back by themselves from those that no check can find.
-func TestBadClusterFiles(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestBadClusterFiles(t *testing.T) {
+	t.Parallel()
 	shared := t.TempDir()
 	publishMine(t, shared, cluster.NewVendor(t), "1.0.0")
 	runSettings(t, shared, fmt.Sprintf("KEY=%q", cluster.NewVendor(t).Key), "bad-files.sh")
 }
 
 // Machines that are off, lose power halfway, or join later end up with the cluster's file, also if the command dies.
-func TestMachinesFollowTheClusterFile(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestMachinesFollowTheClusterFile(t *testing.T) {
+	t.Parallel()
 	shared, vendor := t.TempDir(), cluster.NewVendor(t)
 	publishMine(t, shared, vendor, "1.0.0")
 	guide, err := os.ReadFile(filepath.Join(cluster.Suite.Root, "docs/cluster-file.md"))
@@ -62,11 +65,13 @@ func TestMachinesFollowTheClusterFile(t *testing.T) { //nolint:paralleltest // i
 }
 
 // A cluster from the latest release's init gets today's defaults with one command, and keeps what its operator has edited.
-func TestAdoptClusterOfTheRelease(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestAdoptClusterOfTheRelease(t *testing.T) {
+	t.Parallel()
 	runSettings(t, t.TempDir(), fmt.Sprintf("RELEASE=%q", recorded.Programs(t, recorded.Release)), "adopt.sh")
 }
 
 // A service leaves a machine whose attributes no longer match, but only once it can run elsewhere.
-func TestServiceMovesWhenAttributesChange(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestServiceMovesWhenAttributesChange(t *testing.T) {
+	t.Parallel()
 	runSettings(t, t.TempDir(), "", "moving.sh")
 }

@@ -34,35 +34,41 @@ func goBuild(t *testing.T, env []string, arguments ...string) {
 }
 
 // One command upgrades three masters and two more machines in order. A service's clients lose no request, and no task restarts.
-func TestUpgradeFiveMachines(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestUpgradeFiveMachines(t *testing.T) {
+	t.Parallel()
 	shared := t.TempDir()
-	lan.ShareHAProxy(t, shared)
+	lan.SaveHAProxyImage(t, shared)
 	runUpgrade(t, shared, "", "five-machines.sh")
 }
 
 // Bad packages and unfit machines are refused before any machine changes, and leave nothing behind.
-func TestUpgradeRefuses(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestUpgradeRefuses(t *testing.T) {
+	t.Parallel()
 	shared, other := t.TempDir(), map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
 	goBuild(t, []string{"GOARCH=" + other}, "-o", shared+"/foreign", "./test/setup/testdata/upgrade/empty")
 	runUpgrade(t, shared, "", "refusals.sh")
 }
 
 // An upgrade continues after the command's death, and after a power cut in a trial.
-func TestUpgradeContinues(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestUpgradeContinues(t *testing.T) {
+	t.Parallel()
 	runUpgrade(t, t.TempDir(), "", "continuing.sh")
 }
 
 // If the leader's power fails before its upgrade, the other agents wait until it's back.
-func TestUpgradeWaitsForLeader(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestUpgradeWaitsForLeader(t *testing.T) {
+	t.Parallel()
 	runUpgrade(t, t.TempDir(), "", "leader-off.sh")
 }
 
 // A machine goes back from a bad build, and by itself if the command dies.
-func TestUpgradeGoesBack(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestUpgradeGoesBack(t *testing.T) {
+	t.Parallel()
 	runUpgrade(t, t.TempDir(), "", "going-back.sh")
 }
 
 // Daemons of the latest release can't receive programs. Once their operator has installed new ones, the command restarts the scheduler.
-func TestUpgradeRestartsSchedulerOfTheRelease(t *testing.T) { //nolint:paralleltest // it starts many daemons
+func TestUpgradeRestartsSchedulerOfTheRelease(t *testing.T) {
+	t.Parallel()
 	runUpgrade(t, t.TempDir(), fmt.Sprintf("RELEASE=%q", recorded.Programs(t, recorded.Release)), "release.sh")
 }

@@ -16,9 +16,9 @@ five_machines() {
 # ask prints the service's answer. Like a browser, it tries the second front door only if it can't connect to the first.
 ask() { curl -fsS -m 20 --connect-timeout 10 --resolve site.test:80:10.7.0.4,10.7.0.5 http://site.test/; }
 
-# start_load starts a service with three replicas behind front doors on m4 and m5, and a client. It needs lan.ShareHAProxy.
+# start_load starts a service with three replicas behind front doors on m4 and m5, and a client. It needs lan.SaveHAProxyImage.
 start_load() {
-	admin install ingress --yes --set image=none --set haproxy=/mnt/tmp/shared/haproxy --set machines='m4|m5' --set mem=128 >/dev/null
+	admin install ingress --yes --set image=proxy --set machines='m4|m5' --set mem=128 >/dev/null
 	admin job run - <<-'END' >/dev/null
 	job "site" {
 	  count = 3
