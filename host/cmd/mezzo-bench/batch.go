@@ -42,6 +42,9 @@ func newArray(r *report, bin *string) *cobra.Command {
 			master, agents := cpu()
 			own, cpuErr := cpuTime(s.process.Process.Pid)
 			rate = float64(count) / took
+			if err == nil { // the scheduler must not stop before it has acknowledged all ends, or the comparison would wait for them
+				err = until(ctx, func() bool { return b.crowd.Tasks() == 0 })
+			}
 			return []figure{
 				{"runs_per_second", "1/s", rate, ""},
 				{"scheduler_cpu_us_per_run", "µs", 1e6 * own / float64(count), ""},
