@@ -26,8 +26,7 @@ func TestOnlyAdministratorsRunSteps(t *testing.T) {
 
 // Three masters and two more machines reboot once each, although the command is killed halfway. A service's client loses no request,
 // a clustered job never lacks two members, and a service that starts slowly keeps a replica.
-func TestRebootFiveMachines(t *testing.T) {
-	t.Parallel()
+func TestRebootFiveMachines(t *testing.T) { //nolint:paralleltest // beside others, it would take longer than a script may
 	shared := t.TempDir()
 	lan.SaveHAProxyImage(t, shared)
 	runFleet(t, shared, "", "reboot-prelude.sh", "reboot.sh")
