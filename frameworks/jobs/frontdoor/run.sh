@@ -153,8 +153,8 @@ while [ $state != stopping ]; do
 	prune_old
 done
 
-# An HAProxy that stops closes each connection after its next response, and needs a successor for that request. That one takes no clients,
-# because it would have no successor for theirs.
+# An HAProxy that stops closes each connection after its next response, and needs a successor for that request. This last HAProxy
+# takes no new clients, because it won't have a successor itself.
 export DOOR_CLOSED=1
 if [ -n "$current" ] && running "$current" && reload; then
 	tenths=50

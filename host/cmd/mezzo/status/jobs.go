@@ -20,12 +20,12 @@ const (
 	schedulerHeadStart = 500 * time.Millisecond
 	// routeTime is how long a route change may take to reach a front door.
 	routeTime = 2 * time.Second
-	// noticeTime is how long the schedulers may take to learn of a new agent.
+	// noticeTime is how long status gives the schedulers to notice a new agent. With over 250 agents, they can take longer.
 	noticeTime = 2 * time.Second
 )
 
-// awaitNewAgents waits until the schedulers know of an agent that has just joined, or that was unreachable a moment ago. Before that,
-// they don't miss its front door.
+// awaitNewAgents gives the schedulers time to notice an agent that has just joined or returned. Until they do, they can't report
+// that its front door is down.
 func awaitNewAgents(ctx context.Context, c *client.Client) {
 	var newest int64
 	_, _ = c.EachAgent(ctx, func(a *master.Response_GetAgents_Agent) { // the policies may hide the agents
